@@ -114,9 +114,14 @@ class TaskRunner {
   void syncEnded(Lock& lock) {
     Changed changed = std::exchange(done_.unsynced, std::nullopt).value_or(Changed());
     std::ranges::replace(states_, TaskState::kUnsynced, TaskState::kDone);
-    for (size_t i = 0; i < states_.size(); ++i)
+    for (size_t i = 0; i < states_.size(); ++i) {
+      const Task& task = list_.tasks[i];
       if (states_[i] == TaskState::kRunning)
-        changed.busy.insert(list_.tasks[i].touched.begin(), list_.tasks[i].touched.end());
+        changed.busy.insert(task.touched.begin(), task.touched.end());
+      // A recovery by the sync would outdate the plan of a task that has the same to do.
+      if (states_[i] == TaskState::kWaiting && task.runs_alone)
+        changed.busy.insert(task.services.begin(), task.services.end());
+    }
     Operation own = operation_;
     operation_.deaf.clear();  // the sync tries them again
     is_syncing_ = true;

@@ -223,7 +223,7 @@ int simulate(const std::vector<std::string>& words) {
   const std::string mode = words.empty() ? "" : words.front();
   const std::optional<SweepOptions> options = parseOptions(words);
   if (options && (mode == "sweep" || mode == "serving")) return sweep(*options);
-  if (options && mode == "parallel") return sweepParallel(options->sample ? 11 : 1);
+  if (options && mode == "parallel") return sweepParallel(options->sample ? 41 : 1);
   if (options && mode == "mutants") return catchMutants();
   if (options && mode == "shim") return serveShim();
   std::cerr << "usage: see the top of tests/sim/ops/main.cc\n";

@@ -37,8 +37,10 @@ World fleetOfServices() {
   world.putFile("templates/front.mustache",
                 "{{#services.left}}{{address}}:{{port.main}}{{/services.left}}\n"
                 "{{#services.right}}{{address}}:{{port.main}}{{/services.right}}\n");
+  world.putFile("templates/back.mustache",
+                "{{#services.base}}{{address}}:{{port.main}}{{/services.base}}\n");
   const std::map<std::string, std::string> needs = {
-      {"back", "depends_on: [base]\n"},
+      {"back", "depends_on: [base]\nconfig: [{template: back.mustache, path: peers}]\n"},
       {"front",
        "depends_on: [left, right]\non_change: {left: restart, right: restart}\n"
        "config: [{template: front.mustache, path: peers}]\n"}};
@@ -74,17 +76,13 @@ std::vector<ParallelCommand> parallelCommands() {
 // The services that the command itself is changing. A restart holds all locks from its start.
 std::set<std::string> changingServices(const World& world, const std::string& action) {
   std::set<std::string> changing;
-  if (action != "restart") {
-    for (const std::string& service : allServices())
-      if (const JsonText lock = world.read("lock/" + service).value;
-          !lock.isNull() && ops::decodeLock(lock).value().holder.action == action)
-        changing.insert(service);
-    return changing;
+  for (const std::string& service : allServices()) {
+    const JsonText lock = world.read("lock/" + service).value;
+    if (lock.isNull() || ops::decodeLock(lock).value().holder.action != action) continue;
+    // `front` also restarts for others.
+    if (action != "restart" || (world.endpoints(service).size() < 2 && service != "front"))
+      changing.insert(service);
   }
-  for (const auto& [ref, instance] : world.hosts.at("host2").instances)
-    if (ref.service != "front" &&
-        instance.generations.at(instance.current).state == protocol::InstanceState::kStarting)
-      changing.insert(ref.service);
   return changing;
 }
 
@@ -215,6 +213,7 @@ size_t sweepCommand(World before, const ParallelCommand& command, size_t step) {
     Violations found = round.outcome.violations;
     if (mishap == Mishap::kNone && (!round.outcome.done() || round.most_changing < 2))
       found.emplace_back("it does not change services side by side");
+    if (mishap == Mishap::kLostReply) world.now += ops::kLeaseDuration * 2;  // it may have a lock
     appendTo(found, checkRepeated(world, command, round.outcome, resultOf(serial)));
     ++rounds;
     if (found.empty()) return round.effects;
@@ -227,7 +226,8 @@ size_t sweepCommand(World before, const ParallelCommand& command, size_t step) {
   for (const Mishap mishap : {Mishap::kLostReply, Mishap::kInterrupt, Mishap::kKill})
     for (auto at = static_cast<size_t>(mishap) % step + 1; at <= effects; at += step)
       play(mishap, at);
-  std::cout << fmt::format("{}: {} rounds, {} wrong\n", command.action, rounds, wrong);
+  std::cout << fmt::format("{}: {} rounds, {} wrong\n", command.action, rounds, wrong)
+            << std::flush;
   return wrong;
 }
 
