@@ -6,6 +6,14 @@
 #include "cli/terminal/terminal.h"
 
 namespace cctl::cli {
+namespace {
+
+std::string withService(const std::string& service, const std::string& words) {
+  const bool is_named = words.starts_with(service + "/") || words.starts_with(service + ":");
+  return is_named ? words : about(service, words);
+}
+
+}  // namespace
 
 void Activities::beginPhase(const std::string& service, std::string text, SteadyTime now) {
   by_service_[service] = {.phase = std::move(text), .since = now};
@@ -25,7 +33,7 @@ std::string Activities::lineOf(const std::string& service, const Painter& painte
   // The phase was already printed on a line of its own, so a bar can take its place.
   const std::string bar = activity.transfer.text(now);
   return fmt::format("{} {} {}", kFrames[turn % kFrames.size()],
-                     about(service, bar.empty() ? activity.phase : bar),
+                     withService(service, bar.empty() ? activity.phase : bar),
                      painter.paint(Style::kDim, humanDuration(elapsed)));
 }
 
@@ -44,10 +52,7 @@ std::vector<std::string> Activities::lines(const Painter& painter, size_t most, 
 }
 
 std::string eventWords(const ops::OpEvent& event) {
-  const std::string words = about(event.subject, event.text);
-  const bool is_named =
-      words.starts_with(event.service + "/") || words.starts_with(event.service + ":");
-  return is_named ? words : about(event.service, words);
+  return withService(event.service, about(event.subject, event.text));
 }
 
 }  // namespace cctl::cli

@@ -53,8 +53,8 @@ class SideBySide(unittest.TestCase):
 
         self.set_round(3, meet=9)
         terminal = Terminal(self.c, "apply", "--parallel", 4)
-        terminal.until(r"s1: wave 1 [^\n]*\n[^\n]*s2: wave 1 [^\n]*\n[^\n]*s3: wave 1 [^\n]*\n[^\n]*s4: wave 1 [^\n]*\n"
-                       r"  0 of 4 services done, 4 in progress")
+        terminal.until("".join(rf". {service}/0 on host\d: renew 1 [^\n]*\n" for service in SERVICES)
+                       + "  0 of 4 services done, 4 in progress")
         terminal.type("\x03")
         terminal.until("apply: ended early")
         self.assertEqual(terminal.close(), 130)

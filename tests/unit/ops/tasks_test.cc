@@ -96,11 +96,13 @@ TEST_CASE("scale-out: more instances start together, unless something asks for b
         run(world, applyWith([&](ops::ApplyRequest& request) { request.parallel = parallel; }));
     CHECK(outcome.done());
     CHECK(world.serving("svc").size() == 8);
-    return std::ranges::count_if(
-        outcome.trace, [](const std::string& line) { return line.starts_with("# wave"); });
+    return std::ranges::count_if(outcome.trace, [](const std::string& line) {
+      return line.starts_with("# svc/") &&
+             (line.ends_with(": start 1") || line.ends_with(": renew 1"));
+    });
   };
   CHECK(waves_with("") == 2);  // a fake host has four CPUs, and so two starts at a time
-  CHECK(waves_with("", 3) <= 1);
+  CHECK(waves_with("", 3) == 1);
   CHECK(waves_with("upgrade: {batch: 1}\n") == 6);
   CHECK(waves_with("", 0, "env: {NEW: value}\n") == 8);
 }

@@ -74,12 +74,22 @@ TEST_CASE_FIXTURE(ThreeInstances,
       view.instances.front().failing_check = {protocol::FailingCheck::kFailuresOfLapse, "503"};
     });
   };
-  Manifest manifest;
-  manifest.place.count = 3;
-  cluster.model().setManifest(ServiceName("web"), std::make_shared<Manifest>(manifest));
+  const auto offers_move = [&](const Port& port) {
+    Inventory inventory = *cluster.model().inventory();
+    Manifest& manifest = inventory.services.at(ServiceName("web"));
+    manifest.place.hosts = {HostName("host1"), HostName("host2"), HostName("host3")};
+    manifest.place.count = 3;
+    manifest.ports = {port};
+    cluster.model().setManifest(manifest.service, std::make_shared<Manifest>(manifest));
+    cluster.model().setInventory(std::make_shared<const Inventory>(inventory));
+    return std::ranges::count(first().next, "clusterctl migrate web/0 --from host1",
+                              &NextStep::command) == 1;
+  };
   lapse("host1");
-  CHECK(std::ranges::count(first().next, "clusterctl migrate web/0 --from host1",
-                           &NextStep::command) == 1);
+  Port port;
+  port.fixed = 9100;
+  CHECK_FALSE(offers_move(port));  // every host has it
+  CHECK(offers_move(Port()));
   lapse("host2");
   lapse("host3");
   for (const NextStep& step : first().next) {

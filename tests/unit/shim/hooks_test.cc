@@ -133,6 +133,8 @@ TEST_CASE("hooks: one that hangs holds up no other, and a crash loop goes before
   REQUIRE(removeTree(test.dir / "hangs.on"));
   turnUntil(test.loop, [&] { return test.failures().size() == 1; });
   CHECK(test.failures()[0].text == "4 alerts not run: more than 2 were waiting");
+  // Its second run must not write while the directory is removed.
+  turnUntil(test.loop, [&] { return test.textOf("hangs.args") == "\n\n"; });
 }
 
 TEST_CASE("hooks: kept over a restart of the shim; nonsense is refused and changes nothing") {
