@@ -24,10 +24,10 @@ std::string sharedChangeText(const ops::ServicePlan& plan) {
   std::set<std::string> lines;
   for (const PlannedChange& change : plan.changes()) {
     if (change.kind > ChangeKind::kReload) return "";
-    lines.insert(fmt::format(
-        "    {} {}{} ({})\n", change.kind == ChangeKind::kStart ? "+" : "~", changeName(change.kind),
-        plan.deployed == plan.version.str() ? "" : " as " + plan.version.str(),
-        printable(fmt::format("{}", fmt::join(change.why, "; ")))));
+    lines.insert(fmt::format("    {} {}{} ({})\n", change.kind == ChangeKind::kStart ? "+" : "~",
+                             changeName(change.kind),
+                             plan.deployed == plan.version.str() ? "" : " as " + plan.version.str(),
+                             printable(fmt::format("{}", fmt::join(change.why, "; ")))));
   }
   if (lines.empty()) return "";
   std::string text;

@@ -26,7 +26,7 @@ constexpr RemoteOptionRow kRemoteOptionRows[] = {
     {"start", "host= skip_unreachable"},
     {"stop", "host= skip_unreachable allow_degraded"},
     {"migrate", "from= to= skip_unreachable without_data accept_links allow_degraded"},
-    {"drain", "skip_unreachable without_data accept_links allow_degraded stop leave", 
+    {"drain", "skip_unreachable without_data accept_links allow_degraded stop leave",
      "keep_data parallel="},
     {"undrain", "without_data accept_links allow_degraded back"},
     {"alerts silence", "event= service= reason= host="},

@@ -61,7 +61,8 @@ ChangeEnd DeployOutcome::end() const {
                        : ChangeEnd{Ending::kPartial, fmt::format("{}", fmt::join(parts, "; "))};
 }
 
-std::optional<Error> worseOf(const std::optional<Error>& first, const std::optional<Error>& second) {
+std::optional<Error> worseOf(const std::optional<Error>& first,
+                             const std::optional<Error>& second) {
   return severityOf(second) > severityOf(first) ? second : first;
 }
 

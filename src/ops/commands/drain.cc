@@ -219,9 +219,10 @@ Result<DrainOutcome> drain(Operation& operation, const DrainRequest& request) {
       outcome.error = removed.error();
   CommandEnd end{outcome.propagation};
   if (!outcome.services.empty() || !outcome.stopped.empty()) end.unsynced.reset();
-  const bool was_refused =
-      was_in_vain && !outcome.services.empty() &&
-      std::ranges::none_of(outcome.services, [](const auto& one) { return one.outcome.has_value(); });
+  const bool was_refused = was_in_vain && !outcome.services.empty() &&
+                           std::ranges::none_of(outcome.services, [](const auto& one) {
+                             return one.outcome.has_value();
+                           });
   if (!request.dry_run && !was_refused) outcome.propagation = finish(operation, end);
   return outcome;
 }

@@ -186,7 +186,8 @@ Result<void> moveAll(Operation& caller, const MoveSettings& settings,
   CCTL_TRY(TasksDone done, runTasks(operation, std::move(list), move));
   if (done.unsynced)
     done.so_far.add(syncAfterChange(operation, *done.unsynced, CheckoutUse::kIfCurrent));
-  if (std::ranges::any_of(outcome.services, [](const auto& one) { return one.outcome.has_value(); }))
+  if (std::ranges::any_of(outcome.services,
+                          [](const auto& one) { return one.outcome.has_value(); }))
     outcome.propagation.add(std::move(done.so_far));
   outcome.error = joinErrors(errors);
   return {};

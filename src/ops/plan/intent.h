@@ -46,9 +46,9 @@ struct Intent {
   // If set, it ends once so many instances have the new spec, and leaves the rollout open.
   std::optional<size_t> canary_only{};
   std::optional<StartBounds> scale_out{};  // see PlanInput
-  ChangeMark change{};      // known under the lock; without its digests
-  bool is_undoable = true;  // it changes something that a rollback does not keep
-  SettingsMark settings{};  // for the commit of a deploy
+  ChangeMark change{};                     // known under the lock; without its digests
+  bool is_undoable = true;                 // it changes something that a rollback does not keep
+  SettingsMark settings{};                 // for the commit of a deploy
 
   std::optional<Members> members{};  // of a replica set, as planIntent() has found them
   bool allows_degraded = false;

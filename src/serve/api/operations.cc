@@ -67,11 +67,11 @@ Result<Json> recordedJson(registry::Registers& registers, const std::string& id,
 
 ops::OpEvent eventOfProgress(const Json& entry) {
   const auto* const kind = std::ranges::find(kEventKindNames, entry.value("kind", ""));
-  return {
-      kind == kEventKindNames.end() ? ops::OpEventKind::kStep
-                                    : static_cast<ops::OpEventKind>(kind - kEventKindNames.begin()),
-      entry.at("subject"), entry.at("text"), entry.at("details").get<std::vector<std::string>>(),
-      entry.value("service", "")};
+  return {kind == kEventKindNames.end()
+              ? ops::OpEventKind::kStep
+              : static_cast<ops::OpEventKind>(kind - kEventKindNames.begin()),
+          entry.at("subject"), entry.at("text"),
+          entry.at("details").get<std::vector<std::string>>(), entry.value("service", "")};
 }
 
 Json progressJson(const ops::OpEvent& event, uint64_t number) {

@@ -102,7 +102,7 @@ struct Situation {
   int other_live = 0;  // another generation of a stateful instance or a job that has a process
   bool on_standby =
       false;  // a job's runs belong to another generation, or may belong to another host
-  SignalState signals{};  // needed only for the events of mayEndProcess()
+  SignalState signals{};      // needed only for the events of mayEndProcess()
   bool has_free_turn = true;  // needed only while its turn is due
 };
 
