@@ -52,7 +52,8 @@ class Services:
         self.write("cluster.yaml", f"{self.settings}vars: {{level: {level}}}\n")
 
     def set_count(self, service: str, count: int) -> None:
-        self.write(f"services/{service}.yaml", f"service: {service}\nplace: {{group: all, count: {count}}}\n{COMMON_KEYS}"
+        self.write(f"services/{service}.yaml",
+                   f"service: {service}\nplace: {{group: all, count: {count}}}\n{COMMON_KEYS}"
                    'env: {LEVEL: "{{vars.level}}"}\n')
 
     def add_release(self, service: str, program: str) -> None:
@@ -77,13 +78,13 @@ class Services:
         self.hosts.output("deploy", "client", "1")
 
     def endpoints(self, service: str) -> list[dict[str, Any]]:
-        return json.loads(self.hosts.output("-o", "json", "resolve", service))["endpoints"]
+        return list(json.loads(self.hosts.output("-o", "json", "resolve", service))["endpoints"])
 
     def client_counts(self) -> dict[str, int]:
         client = self.endpoints("client")[0]
         direct = urllib.request.build_opener(urllib.request.ProxyHandler({}))
         with direct.open(f"http://{client['address']}:{client['ports']['main']}/") as answer:
-            return json.load(answer)
+            return dict(json.load(answer))
 
 
 def against(name: str, ours: float, floor: float, limit: float, of: str, unit: str = "s") -> Figure:

@@ -48,7 +48,8 @@ class SideBySide(unittest.TestCase):
         self.assertIn("s[1-4]: 4 to replace", self.c.run("plan").stdout)
         self.assertEqual(self.c.run("plan", "--verbose").stdout.count(": 1 to replace"), 4)
         done = self.c.run("apply", "--parallel", 4)
-        self.assertEqual([line for line in done.stderr.splitlines() if not re.search(r"\bs[1-4]\b|cluster.yaml", line)], [])
+        for line in done.stderr.splitlines():
+            self.assertRegex(line, r"\bs[1-4]\b|cluster.yaml")
         self.assertEqual(re.findall(r"^(s\d) 1: 1 of 1 instance ready", done.stdout, re.M), SERVICES)
 
         self.set_round(3, meet=9)

@@ -1,4 +1,4 @@
-"""Commands on a service with a broken replica, on real hosts. tests/unit/ops/serving_test.cc has the other situations."""
+"""Commands on a service with a broken replica, on real hosts. tests/unit/ops/serving_test.cc has the rest."""
 
 import json
 import os

@@ -1,6 +1,7 @@
 #include "sim/cluster/health_rules.h"
 
 #include <iostream>
+#include <nlohmann/json.hpp>
 
 #include "sim/cluster/advice.h"
 #include "sim/cluster/events.h"
