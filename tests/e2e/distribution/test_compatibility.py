@@ -244,7 +244,7 @@ class StoredData(unittest.TestCase):
             self.assertTrue(self.c.json("plan", "quotes")["empty"])
             self.assertEqual([one["state"] for one in self.c.endpoints("quotes")], ["ready"] * 3)
             self.assertIn("<market>&lt;seed&gt;</market>", self.c.run("render", "quotes/1").stdout)
-            self.c.run("cores", "pricer", "--fetch", "fetched")
+            self.c.run("cores", "pricer", "--fetch", "fetched", check=2)  # its program is of no release
             [core] = (self.c.path / "fetched").rglob("core*")
             self.assertTrue(core.read_bytes().startswith(b"\x7fELF"))
             self.c.run("undrain", "host3", "--back", "--yes")

@@ -133,9 +133,10 @@ class HostsTest(unittest.TestCase):
         pids = [c.instances("web")[f"web/{i}"]["pid"] for i in (0, 1)]
         version = lambda: {one["shim_version"] for one in c.json("status")["hosts"]}
         now = version()
+        old = "0.0.".ljust(len(min(now)), "1")  # the patched program must keep its size
         for host in (1, 2):
             with open(c.live_path(host, "shim/current"), "rb") as file:
-                older = file.read().replace(now.copy().pop().encode(), b"0.0.1")
+                older = file.read().replace(now.copy().pop().encode(), old.encode())
             name = "clusterctl-shim-" + hashlib.sha256(older).hexdigest()
             with open(c.live_path(host, "shim/bin", name), "wb") as file:
                 file.write(older)
@@ -143,11 +144,11 @@ class HostsTest(unittest.TestCase):
                              f"ln -sfn {name} bin/clusterctl-shim")
             c.kill_shim(host)
             c.bed.exec(host, "/opt/clusterctl/shim/current start --root /opt/clusterctl")
-        self.assertEqual(version(), {"0.0.1"})
+        self.assertEqual(version(), {old})
         c.run("stop", "web/1", "-y")
-        self.assertEqual(version(), {"0.0.1"})
+        self.assertEqual(version(), {old})
         c.run("start", "web/1")
-        self.assertEqual(version(), {"0.0.1"} | now)
+        self.assertEqual(version(), {old} | now)
         self.assertEqual(c.instances("web")["web/0"]["pid"], pids[0])
         c.run("restart", "web/0")
         self.assertEqual(version(), now)
