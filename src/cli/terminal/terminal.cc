@@ -138,6 +138,9 @@ void Progress::onTransferOf(const std::string& service, const std::string& host,
 void Progress::onProgress(const ops::ServiceProgress& progress) {
   const std::lock_guard lock(mutex_);
   activities_.setProgress(progress);
+  // The plan or a question may have ended the live lines before the first service began.
+  if (live_ && !hushed_ && progress.total > 0 && std::exchange(stopping_, false))
+    animator_ = std::thread([this] { animate(); });
 }
 
 void Progress::print(const ops::OpEvent& event) {

@@ -101,7 +101,8 @@ Violations checkOthersWork(const World& world, const EndedProcess& ended, size_t
     for (const auto& [ref, instance] : host.instances)
       for (const auto& [number, generation] : instance.generations)
         if (host.powered && ref.service == ended.ref.service && generation.ready() &&
-            generation.unready_pid != generation.pid)
+            generation.unready_pid != generation.pid &&
+            (ref != ended.ref || generation.ports != ended.ports))  // not one that has restarted
           working.insert(ref.index);
   if (!ended.worked || working.size() >= least) return {};
   return {fmt::format("{}/{} was stopped while {} others worked; {} must", ended.ref.service,
