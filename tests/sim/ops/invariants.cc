@@ -95,14 +95,16 @@ Violations checkAvailability(const World& world, const std::string& service, siz
   return {fmt::format("{} instances of {} are down; the limit is {}", down, service, most)};
 }
 
-Violations checkOthersWork(const World& world, const EndedProcess& ended, size_t least) {
+Violations checkOthersWork(const World& world, const std::string& ended_on,
+                           const EndedProcess& ended, size_t least) {
   std::set<int> working;
   for (const auto& [name, host] : world.hosts)
     for (const auto& [ref, instance] : host.instances)
       for (const auto& [number, generation] : instance.generations)
         if (host.powered && ref.service == ended.ref.service && generation.ready() &&
             generation.unready_pid != generation.pid &&
-            (ref != ended.ref || generation.ports != ended.ports))  // not one that has restarted
+            // not one that has restarted
+            (name != ended_on || ref != ended.ref || generation.ports != ended.ports))
           working.insert(ref.index);
   if (!ended.worked || working.size() >= least) return {};
   return {fmt::format("{}/{} was stopped while {} others worked; {} must", ended.ref.service,

@@ -22,7 +22,8 @@ Violations checkAvailability(const World& world, const std::string& service, siz
 
 // A command ends no process that works unless `least` others of the service do. This reads only the
 // fake processes: neither endpoints nor what the hosts report.
-Violations checkOthersWork(const World& world, const EndedProcess& ended, size_t least);
+Violations checkOthersWork(const World& world, const std::string& ended_on,
+                           const EndedProcess& ended, size_t least);
 
 // No process runs on a replaced copy of shared data: one that a restore or an import has set aside,
 // or one whose owner runs on another host. Guests have stopped before their owner stops for a

@@ -421,7 +421,7 @@ class SimProcess final : public OpenProcess, public ops::EventSink {
     const auto least = options_.least_working.find(service);
     if (least == options_.least_working.end() || has_new_fault_) return;
     for (const EndedProcess& ended : answer.ended)
-      report(checkOthersWork(world_, ended, least->second));
+      report(checkOthersWork(world_, effect.host, ended, least->second));
   }
 
   World& world_;
