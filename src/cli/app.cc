@@ -65,9 +65,9 @@ struct Registered {
 };
 
 bool stopsInstances(const CLI::App& parent, const Command& command) {
-  static const std::set<std::string> kNames = {"deploy",  "rollback",    "stop",       "restart",
-                                               "migrate", "drain",       "undrain",    "plan",
-                                               "apply",   "data export", "data import"};
+  static const std::set<std::string> kNames = {"deploy",  "rollback", "stop",        "restart",
+                                               "migrate", "drain",    "undrain",     "plan",
+                                               "apply",   "scale",    "data export", "data import"};
   return kNames.contains(parent.get_parent() == nullptr ? command.name
                                                         : parent.get_name() + " " + command.name);
 }

@@ -51,6 +51,7 @@ std::vector<Command> planCommands();       // plan, apply
 std::vector<Command> moveCommands();       // migrate, drain, undrain
 std::vector<Command> deployCommands();     // deploy, rollback
 std::vector<Command> changeCommands();     // start, stop, restart, reload, signal
+std::vector<Command> scaleCommands();      // scale
 std::vector<Command> playCommands();       // play
 std::vector<Command> statusCommands();     // status, top
 std::vector<Command> watchCommands();      // logs, events, resolve

@@ -147,6 +147,7 @@ class Completer {
     if (name == "INSTANCE") addInstances();
     if (name == "VERSION" && !line_.arguments().empty())
       addVersions(line_.arguments().front().substr(0, line_.arguments().front().find('/')));
+    if (name == "HOST_OR_INSTANCE") addHosts(false), addInstances();
     if (name == "HOST" || name == "BY") addHosts(false);
     if (name == "HOSTS") addHosts(true);
     if (name == "COMMAND") addCommands();

@@ -19,6 +19,7 @@
 #include "model/parse/load.h"
 #include "ops/etcd/etcd_cluster.h"
 #include "ops/queries/outages.h"
+#include "serve/api/authenticator.h"
 #include "transport/ssh_config.h"
 
 namespace cctl::cli {
@@ -236,6 +237,11 @@ Result<registry::Registers*> Context::anyRegisters() {
   }
   CCTL_CHECK(hosts());
   return &backend_->registers();
+}
+
+bool Context::hasDeployToken() const {
+  const serve::Principal* reader = inMaster() ? backend_->reader() : nullptr;
+  return reader != nullptr && reader->role == ops::TokenRole::kDeploy;
 }
 
 void Context::allowDegraded(bool allows) {

@@ -45,6 +45,7 @@ constexpr auto kFeatures = std::to_array<Feature>({
     {kStoppedLinkFeature,
      [](const auto& spec) { return std::ranges::any_of(spec.links, &Link::fails_if_stopped); }},
     {kGuestFeature, [](const auto& spec) { return !spec.data_of.empty(); }},
+    {kDrainFeature},
     {"health.ready.interval", [](const auto& spec) { return spec.ready.interval.has_value(); }},
     {"hooks.pre_start", [](const auto& spec) { return spec.pre_start.has_value(); },
      [](const auto& request) { return request.pre_start.has_value(); }},

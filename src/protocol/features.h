@@ -11,6 +11,7 @@
 namespace cctl::protocol {
 
 constexpr char kGuestFeature[] = "data_of";
+constexpr char kDrainFeature[] = "drain";
 
 // The features that this build's supervisor implements.
 std::vector<std::string> supervisorFeatures();

@@ -63,6 +63,7 @@ struct Host {
   // A container is about to start.
   std::function<void()> on_container = {};
   std::function<protocol::LayerDatabases(const protocol::GenerationSpec&)> layer_databases = {};
+  std::function<std::vector<Endpoint>(const std::string& service)> registered_endpoints = {};
   // A service's registered endpoints, while a master that gives turns for restarts watches.
   std::function<std::vector<Endpoint>(const std::string& service)> endpoints_for_turns = {};
   // The processes that watch a service on the naming socket.

@@ -4,6 +4,7 @@
 #include <nlohmann/json.hpp>
 
 #include "cli/command.h"
+#include "cli/commands/instance_drain.h"
 #include "cli/commands/parallel_option.h"
 #include "cli/exit_codes.h"
 #include "cli/format/plan_text.h"
@@ -187,6 +188,9 @@ Result<int> runLifecycle(Context& context, ops::Action action, const LifecycleOp
     text += fmt::format("{}: stays stopped until 'clusterctl start {}'\n", id, id);
   for (const ops::InstanceFailure& failure : outcome.failures) text += failureText(failure);
   if (outcome.error) text += outcome.error->message + "\n";
+  if (action == ops::Action::kDrain && !outcome.done.empty())
+    text += fmt::format("{0} keeps running without traffic until 'clusterctl undrain {0}'\n",
+                        selectionText(request));
   text += request.dry_run ? fmt::format("{} {}: dry run, nothing was changed\n",
                                         ops::actionName(action), selectionText(request))
                           : fmt::format("{} {}: {} of {} done in {}{}\n", ops::actionName(action),
@@ -219,6 +223,14 @@ std::function<Run(CLI::App&)> defineLifecycle(ops::Action action) {
 }
 
 }  // namespace
+
+Result<int> runOnInstance(Context& context, ops::Action action, const std::string& target,
+                          bool skip_unreachable) {
+  LifecycleOptions options;
+  options.targets = {target};
+  options.skip_unreachable = skip_unreachable;
+  return runLifecycle(context, action, options);
+}
 
 std::vector<Command> changeCommands() {
   using ops::Action;

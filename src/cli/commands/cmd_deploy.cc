@@ -157,6 +157,7 @@ Result<int> runRollback(Context& context, const DeployOptions& options) {
   if (!options.version.empty()) {
     CCTL_TRY(version, asUsage(parseVersion(options.version)));
   }
+  request.spares_apply = context.hasDeployToken();
   CCTL_TRY(ops::Operation * operation, context.operation());
   CCTL_TRY(const ops::RollbackOutcome outcome,
            ops::rollback(*operation, request, version, options.change));
@@ -201,6 +202,7 @@ Run defineDeploy(CLI::App& app) {
 Run defineRollback(CLI::App& app) {
   const std::shared_ptr<DeployOptions> options = addDeployOptions(app);
   app.get_option("SERVICE")->required();
+  app.add_flag("--interrupt", options->request.interrupts);
   app.add_option("--change", options->change)
       ->type_name("ID")
       ->excludes(app.get_option("VERSION"))

@@ -3,6 +3,7 @@
 #include <nlohmann/json.hpp>
 
 #include "cli/command.h"
+#include "cli/commands/instance_drain.h"
 #include "cli/commands/parallel_option.h"
 #include "cli/exit_codes.h"
 #include "cli/format/plan_text.h"
@@ -169,6 +170,22 @@ Run defineMigrate(CLI::App& app) {
 
 // ---- drain -------------------------------------------------------------------------------------
 
+bool namesInstance(const std::string& target) { return target.find('/') != std::string::npos; }
+
+Error onlyForHosts(const char* options) {
+  return {Code::kUsage, fmt::format("{} apply to a host, and not to an instance", options)};
+}
+
+// The name of a service is a likely slip.
+Result<HostName> drainedHost(Context& context, const std::string& name) {
+  Result<HostName> host = hostNamed(context, name);
+  if (const auto inventory = context.inventory();
+      !host && inventory && (*inventory)->hasService(ServiceName(name)))
+    host.error().message +=
+        fmt::format("\n{0} is a service; name one instance, such as {0}/0", name);
+  return host;
+}
+
 struct DrainOptions {
   std::string host;
   bool stop = false, leave = false, keep_data = false, skip_unreachable = false,
@@ -242,8 +259,14 @@ std::string drainResult(const ops::DrainRequest& request, const ops::DrainOutcom
 Result<int> runDrain(Context& context, const DrainOptions& options) {
   if (options.stop && options.leave)
     return fail(Code::kUsage, "--stop and --leave exclude each other");
+  if (namesInstance(options.host)) {
+    if (options.stop || options.leave || options.keep_data || options.parallel > 0 ||
+        options.without_data || options.accept_links)
+      return fail(onlyForHosts("--stop, --leave, --parallel and the options for data"));
+    return runOnInstance(context, ops::Action::kDrain, options.host, options.skip_unreachable);
+  }
   ops::DrainRequest request;
-  CCTL_TRY(request.host, hostNamed(context, options.host));
+  CCTL_TRY(request.host, drainedHost(context, options.host));
   if (options.stop) request.on_stuck = ops::OnStuck::kStop;
   if (options.leave) request.on_stuck = ops::OnStuck::kLeave;
   request.keep_data = options.keep_data;
@@ -273,7 +296,7 @@ Result<int> runDrain(Context& context, const DrainOptions& options) {
 
 Run defineDrain(CLI::App& app) {
   auto options = std::make_shared<DrainOptions>();
-  app.add_option("HOST", options->host)->required();
+  app.add_option("HOST_OR_INSTANCE", options->host)->required();
   app.add_flag("--stop", options->stop);
   app.add_flag("--leave", options->leave);
   app.add_flag("--keep-data", options->keep_data);
@@ -346,7 +369,12 @@ std::string undrainResult(const ops::UndrainRequest& request, const ops::Undrain
 }
 
 Result<int> runUndrain(Context& context, const std::string& name, ops::UndrainRequest request) {
-  CCTL_TRY(request.host, hostNamed(context, name));
+  if (namesInstance(name)) {
+    if (request.back || request.keep_data || request.parallel > 0 || request.accept_links)
+      return fail(onlyForHosts("--back, --parallel and the options for data"));
+    return runOnInstance(context, ops::Action::kUndrain, name, false);
+  }
+  CCTL_TRY(request.host, drainedHost(context, name));
   CCTL_TRY(request.lock_wait, context.lockWait());
   request.dry_run = context.globals().dry_run;
   CCTL_TRY(ops::Operation * operation, context.operation());
@@ -375,7 +403,7 @@ Result<int> runUndrain(Context& context, const std::string& name, ops::UndrainRe
 Run defineUndrain(CLI::App& app) {
   auto host = std::make_shared<std::string>();
   auto request = std::make_shared<ops::UndrainRequest>();
-  app.add_option("HOST", *host)->required();
+  app.add_option("HOST_OR_INSTANCE", *host)->required();
   app.add_flag("--back", request->back);
   app.add_flag("--keep-data", request->keep_data);
   addParallelOption(app, request->parallel);
@@ -388,8 +416,8 @@ Run defineUndrain(CLI::App& app) {
 std::vector<Command> moveCommands() {
   return {
       {"migrate", "Move instances to another host", "Instances", defineMigrate, {}},
-      {"drain", "Move all instances away from a host", "Instances", defineDrain, {}},
-      {"undrain", "Return a drained host to service", "Instances", defineUndrain, {}},
+      {"drain", "Empty a host, or take an instance out of traffic", "Instances", defineDrain, {}},
+      {"undrain", "Return a drained host or instance to service", "Instances", defineUndrain, {}},
   };
 }
 

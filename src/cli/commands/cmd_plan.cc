@@ -50,6 +50,10 @@ std::string leftoverText(const ops::ServicePlan& plan, const Painter& painter) {
     line(plan.service.str() == kIngressService
              ? "its settings were edited; the proxies take them without a restart"
              : "its manifest was edited; the edit is only recorded, and no instance is replaced");
+  if (plan.scale)
+    line(plan.ends_scale
+             ? fmt::format("the edit of `place.count` ends its scale to {}", plan.scale->count)
+             : plan.scale->text());
   if (plan.backup_is_open)
     line("an instance still needs its first backup with these settings, or a restore");
   if (plan.secrets_behind)
@@ -156,6 +160,7 @@ Json serviceJson(const ops::ServicePlan& plan, bool diff) {
   json["edited"] = plan.edited;
   json["secrets_behind"] = plan.secrets_behind;
   json["unfinished"] = plan.unfinished;
+  json["scale"] = ops::scaleJson(plan.ends_scale ? std::nullopt : plan.scale);
   json["under_way"] = plan.under_way.empty() ? Json() : Json(plan.under_way);
   json["left_behind"] = plan.stale_lock.empty() ? Json() : Json(plan.stale_lock);
   json["dependants"] = dependantsJson(plan.dependants);

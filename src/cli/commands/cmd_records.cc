@@ -103,12 +103,6 @@ Run defineLockShow(CLI::App& app) {
   return [service](Context& context) { return runLockShow(context, *service); };
 }
 
-// Until then it may still write what the next command has just changed.
-Result<void> awaitNotice(const ops::Operation& operation, const ServiceName& service) {
-  operation.events.step(service.str(), "waits until the previous lock holder has noticed");
-  return operation.runtime().sleep(ops::kHeartbeatEvery + Millis(1000), operation.cancel);
-}
-
 Result<int> runLockBreak(Context& context, const std::string& text) {
   CCTL_TRY(const ServiceName service, asUsage(parseServiceName(text)));
   CCTL_TRY(ops::Operation * operation, registersOnly(context));
@@ -126,12 +120,8 @@ Result<int> runLockBreak(Context& context, const std::string& text) {
   }
   CCTL_CHECK(context.confirm(fmt::format(
       "Break the lock of {}, held by {}? Whatever it is doing stops half-way.", service, whose)));
-  const bool is_alive = lock && !ops::isLeftBehind(**lock, operation->identity);
   ops::ChangeRequest request{"lock break", {service}, Millis(0), "", true};
-  const auto work = [&](ops::Change&) -> Result<ops::ChangeEnd> {
-    if (is_alive) CCTL_CHECK(awaitNotice(*operation, service));
-    return ops::ChangeEnd{};
-  };
+  const auto work = [](ops::Change&) -> Result<ops::ChangeEnd> { return ops::ChangeEnd{}; };
   CCTL_CHECK(ops::runTransaction(*operation, request, work));
   if (context.json())
     context.printJson(Json{{"format", 1}, {"service", service.str()}, {"broken", whose}});

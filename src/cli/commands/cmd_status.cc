@@ -85,6 +85,10 @@ bool isRetired(const StatusView& view, const std::string& service) {
          !ops::retiredInPart(desired->first, desired->second).empty();
 }
 
+bool isHeld(const StatusView& view, const InstanceId& id) {
+  return view.wanted.desired.at(id.service).held.contains(id.index);
+}
+
 ServiceRecords recordsOf(const StatusView& view, const std::string& service) {
   const auto desired = view.wanted.desired.find(ServiceName(service));
   if (view.wanted.error || desired == view.wanted.desired.end()) return {};
@@ -217,10 +221,16 @@ std::string statusText(Context& context, const StatusView& view,
               styleOf(s.state));
   }
   const auto missing = missingInstances(view, shown, target);
-  for (const auto& [instance, host] : missing)
-    table.add({instance, host, "-", view.reports.at(HostName(host)) ? "missing" : "unknown", "-",
-               "-", "-", "-", "-", "-", ""},
-              Style::kBad);
+  for (const auto& [instance, host] : missing) {
+    const bool is_known = view.reports.at(HostName(host)).has_value();
+    const bool is_stopped = is_known && isHeld(view, *parseInstanceId(instance));
+    table.add({instance, host, "-",
+               is_stopped ? "stopped"
+               : is_known ? "missing"
+                          : "unknown",
+               "-", "-", "-", "-", "-", "-", ""},
+              is_stopped ? Style::kWarn : Style::kBad);
+  }
   std::string text = table.empty() ? "" : table.text(painter);
   text += linksText(view.reports, painter, context.globals().verbose > 0);
   text += routesText(view.wanted.ingress, target, painter);
@@ -239,6 +249,9 @@ std::string statusText(Context& context, const StatusView& view,
     if (const std::string left = ops::retiredInPart(service, desired);
         !left.empty() && (!target || target->includes(service)))
       text += painter.paint(Style::kWarn, fmt::format("{}: {}\n", service, left));
+  for (const auto& [service, desired] : view.wanted.desired)
+    if (desired.scale && (!target || target->includes(service)))
+      text += fmt::format("{}: {}\n", service, printableLine(desired.scale->text()));
   for (const auto& [host, mark] : view.wanted.marks)
     if (mark.drained)
       text += fmt::format("{}: {}\n", host,
@@ -279,7 +292,8 @@ Json statusJson(Context& context, const StatusView& view, const std::optional<Ta
     if (!target || target->includes(service))
       services[service.str()] = {{"version", desired.version},
                                  {"last_good", desired.last_good},
-                                 {"rolling_to", desired.rolling_to}};
+                                 {"rolling_to", desired.rolling_to},
+                                 {"scale", ops::scaleJson(desired.scale)}};
   return {{"format", 1},
           {"instances", instances},
           {"hosts", hosts},
@@ -440,7 +454,9 @@ Result<int> runAgain(Context& context, const std::optional<Target>& target,
     };
     const Millis wait = options.number == 0 ? kFirstViewWait : kFirstViewWaitWithNumber;
     feed.await(shower.answers, *interval * shower.answers + wait);
-    if (!context.json() && LiveScreen::isPossible())
+    if (context.inMaster() && !context.json())
+      context.print(shower.text(look()));  // its client has the screen
+    else if (!context.json() && LiveScreen::isPossible())
       showLive(context, look, shower, *interval, options.number);
     else if (!context.cancel().cancelled())
       showBlocks(context, look, shower, *interval, options.number);
@@ -660,7 +676,7 @@ std::string topText(Context& context, const WatchedView& view,
   const std::vector<Usage> usages = usagesOf(view, target);
   const std::string instances = instancesText(usages, painter);
   return instances + (instances.empty() ? "" : "\n") + trafficText(view.traffic, target, painter) +
-         hostsText(view, capacity, painter) + losses;
+         (context.hasDeployToken() ? "" : hostsText(view, capacity, painter) + losses);
 }
 
 Json numberOrNull(const std::optional<double>& number) { return number ? Json(*number) : Json(); }
@@ -679,7 +695,9 @@ Json topJson(Context& context, const WatchedView& view, const std::optional<Targ
     json["written_per_second"] = numberOrNull(usage.written);
     instances.push_back(std::move(json));
   }
+  const bool shows_hosts = !context.hasDeployToken();
   for (const auto& [host, report] : view.status.reports) {
+    if (!shows_hosts) break;
     Json json = report ? protocol::encode(report->status) : Json{{"error", report.error().message}};
     const Rates rates = networkOf(view, host);
     json["host"] = host.str(), json["reachable"] = report.has_value();
@@ -692,11 +710,18 @@ Json topJson(Context& context, const WatchedView& view, const std::optional<Targ
           {"at", formatTime(view.status.now)},
           {"instances", instances},
           {"routes", trafficJson(view.traffic, target)},
-          {"host_loss", capacity && !view.status.is_limited ? serve::hostLossJson(capacity->critical) : Json()},
+          {"host_loss", shows_hosts && capacity && !view.status.is_limited
+                            ? serve::hostLossJson(capacity->critical)
+                            : Json()},
           {"hosts", hosts}};
 }
 
-Result<int> runTop(Context& context, const WatchOptions& options) {
+// A master shows one view, and its client asks again.
+Result<int> runTop(Context& context, WatchOptions options) {
+  if (context.inMaster()) {
+    options.number = 1;
+    options.interval = "1s";
+  }
   CCTL_TRY(const std::optional<Target> target, parseOptionalTarget(context, options.target));
   const Shower shower{
       [&](const WatchedView& view) { return topText(context, view, target); },

@@ -50,6 +50,10 @@ std::string jobText(const protocol::JobStatus& job) {
   return job.next_run ? text + "; next run at " + timeText(*job.next_run) : text;
 }
 
+bool isDrained(const protocol::InstanceStatus& status, const ServiceRecords& records) {
+  return records.endpoints != nullptr && ops::isDrained(records.endpoints->endpoints, status.index);
+}
+
 // Null if it has none.
 const char* roleName(const protocol::InstanceStatus& status) {
   if (!status.member || !status.member->is_known) return nullptr;
@@ -76,6 +80,9 @@ std::string instanceNote(const protocol::InstanceStatus& status, const HostName&
     const auto held = desired->held.find(status.index);
     if (placed_here && held != desired->held.end())
       notes.push_back("stopped by " + held->second.by);
+    if (placed_here && isDrained(status, records))
+      notes.push_back(
+          fmt::format("drained until 'clusterctl undrain {}/{}'", status.service, status.index));
     if (wrong.contains(ops::Wrong::kUnpublished))
       notes.push_back(deployed.empty() ? "not published to clients: unless a command is in "
                                          "progress there, 'clusterctl sync' publishes it"
@@ -141,6 +148,7 @@ Json instanceStatusJson(const protocol::InstanceStatus& status, const HostName& 
   json["address"] = address;
   const std::optional<bool> serving = isServing(status, host, records);
   json["serving"] = serving ? Json(*serving) : Json();
+  json["drained"] = isDrained(status, records);
   json["note"] = instanceNote(status, host, records);
   return json;
 }

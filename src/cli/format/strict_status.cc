@@ -3,19 +3,23 @@
 #include <algorithm>
 
 #include "cli/exit_codes.h"
+#include "ops/plan/serving.h"
 
 namespace cctl::cli {
 namespace {
 
 using HostReports = std::map<HostName, Result<ops::HostReport>>;
 
-// By the registry: placed on a host that answered, and not stopped by an operator.
+// By the registry: placed on a host that answered, and not stopped or drained by an operator.
 std::set<InstanceId> expectedByRegistry(const HostReports& reports, const ops::WantedView& wanted) {
   std::set<InstanceId> expected;
   for (const auto& [service, desired] : wanted.desired)
     for (const auto& [index, host] : desired.placement) {
       const auto report = reports.find(HostName(host));
-      if (report != reports.end() && report->second && !desired.held.contains(index))
+      const auto published = wanted.endpoints.find(service);
+      const bool is_drained =
+          published != wanted.endpoints.end() && ops::isDrained(published->second.endpoints, index);
+      if (report != reports.end() && report->second && !desired.held.contains(index) && !is_drained)
         expected.insert({service, index});
     }
   return expected;

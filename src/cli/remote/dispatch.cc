@@ -44,11 +44,11 @@ std::optional<std::string> takeOption(serve::CommandCall& call, std::string_view
   return value;
 }
 
-// The screen is here, so this side repeats the command for --watch.
-Result<int> statusThroughMaster(Context& context, Remote& remote) {
+// The screen is here, so this side repeats the command for `top` and for `status --watch`.
+Result<int> showThroughMaster(Context& context, Remote& remote) {
   const auto interval = parseTypedDuration(takeOption(remote.call, "--interval=").value_or("2s"));
   const auto number = takeOption(remote.call, "--number=");
-  if (!takeOption(remote.call, "--watch"))
+  if (remote.call.words[0] == "status" && !takeOption(remote.call, "--watch"))
     return number ? fail(Code::kUsage, "-n goes with --watch") : readThroughMaster(context, remote);
   if (!interval || *interval < Millis(100))
     return fail(Code::kUsage, "--interval: expected a duration of at least 100ms");
@@ -56,8 +56,24 @@ Result<int> statusThroughMaster(Context& context, Remote& remote) {
                             std::stoi(number.value_or("0"), nullptr, 0));
 }
 
+// The master runs the command as with --yes. Empty if the command asks nothing.
+std::string questionOf(const ParsedLine& line) {
+  std::vector<std::string> selection = line.operands;
+  for (const std::string& option : line.options)
+    if (option.starts_with("--host="))
+      selection.push_back("on " + option.substr(option.find('=') + 1));
+  if (line.words[0] == "stop" && !selection.empty())
+    return fmt::format("Stop {}{}? It stays so until started.",
+                       line.operands.empty() ? "everything " : "", fmt::join(selection, " "));
+  if (line.words[0] != "drain" || line.operands.front().find('/') != std::string::npos) return "";
+  return fmt::format(
+      "Move everything off {}{}?", line.operands.front(),
+      std::ranges::count(line.options, "--stop") > 0 ? ", and stop what cannot be moved" : "");
+}
+
 Result<int> runThroughMaster(Context& context, const ParsedLine& line, Remote& remote) {
-  if (line.words[0] == "status") return statusThroughMaster(context, remote);
+  if (line.words[0] == "status" || line.words[0] == "top")
+    return showThroughMaster(context, remote);
   if (line.words[0] == "release") return pushThroughMaster(context, remote);
   CCTL_TRY(const serve::CommandReach reach, serve::checkRemoteCommand(remote.call));
   if (std::ranges::count(line.options, "--follow") > 0)
@@ -66,10 +82,8 @@ Result<int> runThroughMaster(Context& context, const ParsedLine& line, Remote& r
   if (line.globals.diff && line.words[0] != "restart")
     return fail(Code::kUsage, "--diff needs SSH, because a master shows no config files");
   CCTL_CHECK(context.lockWait());
-  if (line.words[0] == "drain" && !remote.call.dry_run)
-    CCTL_CHECK(context.confirm(fmt::format(
-        "Move everything off {}{}?", line.operands.front(),
-        std::ranges::count(line.options, "--stop") > 0 ? ", and stop what cannot be moved" : "")));
+  if (const std::string question = questionOf(line); !question.empty() && !remote.call.dry_run)
+    CCTL_CHECK(context.confirm(question));
   if (line.words[0] != "deploy") return changeThroughMaster(context, remote);
   context.doWithoutInventory();
   return line.run(context);
@@ -100,9 +114,8 @@ Result<int> runWithServer(Context& context, const ParsedLine& line) {
   if (!worksWithToken(line.words))
     return fail(Code::kUsage,
                 "'{}' needs SSH and an inventory; unset CLUSTERCTL_SERVER to run it. A master runs "
-                "deploy, rollback, restart, migrate, drain, data backup, release push, status, "
-                "logs and history",
-                command);
+                "{} and release push",
+                command, fmt::join(serve::remoteCommandNames(), ", "));
   CCTL_TRY(const ServerLogin login, loginOfEnvironment());
   context.setRemote(std::shared_ptr<Remote>(
       new Remote{{login.urls, login.token, context.progress()}, callOfLine(context, line)}));

@@ -21,17 +21,21 @@ constexpr RemoteOptionRow kRemoteOptionRows[] = {
      "skip_unreachable force no_rollback canary_only run_hooks version_only without_data "
      "accept_links allow_degraded",
      "timings"},
-    {"rollback", "change= skip_unreachable no_rollback allow_degraded"},
+    {"rollback", "change= interrupt skip_unreachable no_rollback allow_degraded"},
+    {"scale", "reset skip_unreachable without_data allow_degraded"},
     {"restart", "host= skip_unreachable allow_degraded", "parallel="},
     {"start", "host= skip_unreachable"},
     {"stop", "host= skip_unreachable allow_degraded"},
+    {"signal", "", "host= skip_unreachable"},
     {"migrate", "from= to= skip_unreachable without_data accept_links allow_degraded"},
     {"drain", "skip_unreachable without_data accept_links allow_degraded stop leave",
      "keep_data parallel="},
-    {"undrain", "without_data accept_links allow_degraded back"},
+    {"undrain", "without_data accept_links allow_degraded back", "keep_data parallel="},
     {"alerts silence", "event= service= reason= host="},
     {"status", "", "strict fail_on="},
     {"logs", "", "host= lines= since= until= grep= context= follow"},
+    {"events", "", "since="},
+    {"resolve", "", "consistent"},
     {"history", "", "number="},
 };
 
@@ -63,7 +67,7 @@ std::vector<std::string_view> deployFlagsOf(std::string_view command) {
   std::vector<std::string_view> flags;
   if (command != "deploy" && command != "rollback") return flags;
   for (const RemoteOption& option : remoteOptionsOf(command, RemoteCaller::kApi))
-    if (!option.has_value) flags.push_back(option.key);
+    if (!option.has_value && option.key != "interrupt") flags.push_back(option.key);
   return flags;
 }
 

@@ -19,7 +19,7 @@ struct RemoteOption {
 // `command` is such as "deploy" or "alerts silence".
 std::vector<RemoteOption> remoteOptionsOf(std::string_view command, RemoteCaller caller);
 
-// The API's flags of `deploy` and `rollback`, which playbooks take too. Empty for other commands.
+// The API's flags of `deploy` and `rollback` that playbooks take too. Empty for other commands.
 std::vector<std::string_view> deployFlagsOf(std::string_view command);
 
 }  // namespace cctl

@@ -16,7 +16,7 @@ namespace cctl {
 enum class EndpointState {
   kReady,      // takes connections
   kUnhealthy,  // runs, but its health check fails
-  kDraining,   // still runs, about to stop: open nothing new
+  kDraining,   // still runs, but an operator has taken it out of traffic
 };
 
 std::string_view endpointStateName(EndpointState state);  // "ready", …

@@ -15,7 +15,7 @@ Placement siblingsOf(const PlaceInput& input, const InstanceId& id) {
 
 // Whether `apply` would remove it, because enough instances with a lower index stay.
 bool isSurplus(const PlaceInput& input, const InstanceId& id) {
-  const int count = instanceCount(input.inventory, input.manifest);
+  const int count = input.count();
   if (id.index < count) return false;
   const std::vector<HostName> hosts = eligibleHosts(input.inventory, input.manifest);
   return std::ranges::count_if(siblingsOf(input, id), [&](const Placed& other) {

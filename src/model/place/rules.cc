@@ -383,7 +383,7 @@ std::vector<HostName> Placing::chosenHosts() const {
 
 Result<Placing> placeAll(const PlaceInput& input, Placement previous) {
   const ServiceName& service = input.manifest.service;
-  const auto count = static_cast<size_t>(instanceCount(input.inventory, input.manifest));
+  const auto count = static_cast<size_t>(input.count());
   HostChooser chooser(input, {});
   std::map<int, HostName> hosts;
   std::ranges::sort(previous);

@@ -75,6 +75,9 @@ struct PlaceInput {
   std::set<HostName> avoided{};  // see rule 3
   Placement approved{};          // see rule 8
   bool is_deploy = false;        // see rules 6 and 7
+  std::optional<int> scaled{};   // the count that `scale` has set in place of the manifest's
+
+  int count() const { return scaled ? *scaled : instanceCount(inventory, manifest); }
 };
 
 struct HostChoice {

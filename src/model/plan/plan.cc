@@ -126,7 +126,10 @@ class Planner {
   explicit Planner(const PlanInput& input)
       : input_(input),
         groups_(groupByPlace(input.observed)),
-        canary_(canaryOf(input.manifest->upgrade, static_cast<int>(input.placement.size()))) {}
+        canary_(input.only_adds
+                    ? 0
+                    : canaryOf(input.manifest->upgrade, static_cast<int>(input.placement.size()))) {
+  }
 
   Plan plan() {
     const std::vector<Role> roles = classify(input_.observed, input_.placement, {});
@@ -301,7 +304,8 @@ class Planner {
 
   // The instances that are kept prove that this very spec works.
   bool scalesOut() const {
-    return input_.scale_out && !input_.is_upgrade && !plan_.kept.empty() && !canaries_left_;
+    return input_.scale_out && !input_.is_upgrade && (input_.only_adds || !plan_.kept.empty()) &&
+           !canaries_left_;
   }
 
   void addWithinBounds(const StartBounds& bounds) {
@@ -587,6 +591,8 @@ EndpointStages endpointStages(const Plan& plan, std::vector<Endpoint> before,
       if (const auto* publish = std::get_if<PublishStep>(&step)) change(publish->items, true);
       if (const auto* withdraw = std::get_if<WithdrawStep>(&step))
         change(withdraw->items, false, withdraw->is_temporary);
+      if (const auto* record = std::get_if<RecordStep>(&step))  // a drained one is not rendered
+        change(record->items, false);
       if (const auto* commit = std::get_if<CommitMoveStep>(&step))
         for (const Move& move : commit->items) change({move.id}, true);
     }

@@ -271,6 +271,7 @@ struct PlanInput {
   Batching batching{};
   // If set, more instances of an unchanged service start within these bounds, and not in batches.
   std::optional<StartBounds> scale_out{};
+  bool only_adds = false;  // `placement` has only further instances of a spec that is deployed
 };
 
 // `upgrade.canary` first of all. Creates (all at once when nothing of the service runs, else batch

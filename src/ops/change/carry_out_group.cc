@@ -102,6 +102,7 @@ Result<ChangeRequest> prepareBeforeLock(GroupRun& run) {
 
   const WantedService& first = run.wanted.services.front();
   ChangeRequest request{first.action, {}, first.options.lock_wait, first.version.str()};
+  request.takes_over = first.options.takes_over;
   std::set<HostName> hosts;
   for (const WantedService& one : run.wanted.services) {
     const Intent& intent = intentOf(placed, one);

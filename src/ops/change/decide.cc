@@ -9,6 +9,7 @@
 #include "ops/ingress/route_changes.h"
 #include "ops/plan/endpoint_health.h"
 #include "ops/plan/remedies.h"
+#include "ops/plan/scaling.h"
 #include "ops/plan/targets.h"
 
 namespace cctl::ops {
@@ -128,6 +129,9 @@ ServicePlan planService(const WantedService& wanted, const Seen& all) {
   plan.deployed = desired.version;
   plan.spec_digest = desired.spec_digest;
   plan.desired_revision = desired.revision;
+  plan.scale = desired.scale;
+  plan.ends_scale =
+      plan.scale && plan.goal == Goal::kRollOut && !scaleFor(desired, wanted.manifest());
   if (plan.isGone()) plan.version = Version(desired.version);
   if (plan.goal == Goal::kNone)
     plan.deploy_command = deployCommandFor(*wanted.inventory, plan.service);

@@ -365,7 +365,7 @@ void passwordsStay(Check& c) {
 
 void lockIsFree(Check& c) {
   const std::optional<LockState>& lock = c.seen.lock;
-  if (lock && !c.seen.is_lock_stale &&
+  if (lock && !c.seen.is_lock_stale && lock->holder.id != c.wanted.options.takes_over &&
       patienceFor(*lock, c.cluster.identity, c.wanted.options.lock_wait) == Millis(0))
     c.require(fail(heldBySomebody(*lock)));
 }

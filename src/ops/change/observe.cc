@@ -151,10 +151,10 @@ Result<void> observeFiles(Operation& operation, const Wanted& all, const WantedS
     CCTL_TRY(seen.possible_former_names, findFormerNames(operation, survey, wanted.manifest()));
   }
   if (!wanted.is_known_good) seen.leaving_files = findLeavingFiles(survey, seen.planned);
-  if (wanted.from_checkout) {
+  if (wanted.from_checkout)
     seen.storage_edits = observeStorageEdits(operation, survey, wanted, seen.planned);
+  if (wanted.from_checkout || wanted.only_adds)
     seen.split_files = findSplitFiles(survey, seen.planned);
-  }
   CCTL_TRY(seen.sharing, observeSharing(operation, survey, wanted, seen.planned, all.scope));
   seen.uninspected = survey.failures();
   if (!seen.uninspected.empty() && operation.isCancelled())

@@ -16,6 +16,7 @@
 #include "ops/masters/inventory_commit.h"
 #include "ops/plan/desired_edits.h"
 #include "ops/plan/restore_plan.h"
+#include "ops/plan/scaling.h"
 #include "ops/plan/settings_marks.h"
 #include "ops/plan/targets.h"
 
@@ -165,7 +166,8 @@ Result<void> addRestore(Operation& operation, const WantedService& wanted, const
 // hosts.
 Result<void> addMoves(Operation& operation, const WantedService& wanted, const Desired& desired,
                       const std::vector<Move>& moves, Intent& intent) {
-  for (const auto& [index, host] : wanted.moves) intent.released.insert(index);
+  for (const auto& [index, host] : wanted.moves)
+    if (!wanted.only_adds) intent.released.insert(index);
   std::set<HostName> lost;
   const bool gives_up = wanted.options.without_data || wanted.restore;
   for (const Move& move : moves) {
@@ -193,6 +195,26 @@ Result<void> addMoves(Operation& operation, const WantedService& wanted, const D
                           wanted.manifest().backup && !wanted.manifest().isReplicaSet()},
                          lost));
   return wanted.restore ? addRestore(operation, wanted, desired, intent) : Result<void>();
+}
+
+// A service that an operator has stopped gets no running instance by growing. One that only the
+// drain of a host has stopped does.
+Result<void> addStops(Operation& operation, const WantedService& wanted, const Desired& desired,
+                      Intent& intent) {
+  if (!isWhollyStopped(desired)) return {};
+  if (wanted.starts_if_stopped) {
+    for (const auto& [index, held] : desired.held) intent.released.insert(index);
+    return {};
+  }
+  const Placement before = placementOf(wanted.service, desired);
+  const Placement added = instancesNotIn(intent.instances, before);
+  if (added.empty()) return {};
+  CCTL_TRY(const auto marks, readHostMarks(operation.registers));
+  for (const auto& [id, host] : before)
+    if (marks.contains(host) && std::ranges::count(marks.at(host).stopped, id) > 0) return {};
+  for (const Placed& one : added)
+    intent.stay_stopped[one.instance.index] = desired.held.begin()->second;
+  return {};
 }
 
 // Orphans on other hosts are removed too. Nothing belongs there, so none has to be reachable.
@@ -227,7 +249,7 @@ std::optional<StartBounds> findScaleOut(Operation& operation, const WantedServic
   const Placement added = instancesNotIn(intent.reachable(), placement.before);
   if (placement.before.empty() || added.size() < 2 || wanted.stateful || manifest.stateful ||
       !movesBetween(placement.before, placement.after).empty() ||
-      setsKey(manifest, "upgrade.batch") || manifest.upgrade.canary ||
+      (!wanted.only_adds && (setsKey(manifest, "upgrade.batch") || manifest.upgrade.canary)) ||
       usesPeers(manifest, wanted.inventory->templates))
     return std::nullopt;
   std::map<HostName, size_t> starts;
@@ -274,7 +296,9 @@ Result<SeenPlacement> observeIntent(Operation& operation, const WantedService& w
                 .without_data = wanted.options.without_data,
                 .force = wanted.options.force,
                 .is_rollback = wanted.is_known_good,
-                .stateful = wanted.stateful};
+                .stateful = wanted.stateful,
+                .only_adds = wanted.only_adds,
+                .scale = wanted.only_adds ? wanted.scale : scaleFor(desired, wanted.manifest())};
   if (wanted.options.canary_only) {
     const Batch canary = wanted.manifest().upgrade.canary.value_or(Batch());
     intent.canary_only =
@@ -282,6 +306,7 @@ Result<SeenPlacement> observeIntent(Operation& operation, const WantedService& w
   }
   CCTL_CHECK(addMoves(operation, wanted, desired, movesBetween(placement.before, placement.after),
                       intent));
+  CCTL_CHECK(addStops(operation, wanted, desired, intent));
   CCTL_CHECK(addHosts(operation, wanted, desired, placement.before, intent));
   intent.scale_out = findScaleOut(operation, wanted, placement, intent);
   CCTL_TRY(intent.settings, settingsMarkOf(operation, wanted, desired));

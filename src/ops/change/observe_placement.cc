@@ -21,6 +21,7 @@ struct Placer {
   Operation& operation;
   const WantedService& wanted;
   const Placements& earlier;
+  std::optional<int> scaled;
   std::optional<Occupancy> occupancy{};  // read when it is first needed
   std::vector<HostChoice> choices{};     // of the last placeBeside()
 };
@@ -89,7 +90,8 @@ Result<Placement> placeBeside(Placer& p, const Placement& before,
                      .manifest = manifest,
                      .occupancy = occupancy,
                      .approved = p.wanted.approved,
-                     .is_deploy = true},
+                     .is_deploy = true,
+                     .scaled = p.scaled},
                     before);
   };
   // The other services decide only where new instances go.
@@ -224,7 +226,17 @@ Result<NewPlacement> placeInstancesOf(Placer& p, const Desired& desired) {
 
 Result<NewPlacement> observePlacement(Operation& operation, const WantedService& wanted,
                                       const Desired& desired, const Placements& earlier) {
-  Placer placer{operation, wanted, earlier};
+  Placer placer{operation, wanted, earlier, scaledCount(desired, wanted.manifest())};
+  if (const std::string why =
+          placer.scaled && !wanted.isMove()
+              ? whyNotScalable(*wanted.inventory, wanted.manifest(), *placer.scaled)
+              : "";
+      !why.empty())
+    return fail(
+        Code::kRefused,
+        "{0}: nothing was changed: it is scaled to {1}, which this manifest does not allow, "
+        "because {2}; run 'clusterctl scale {0} --reset' first, or change `place.count` too",
+        wanted.service, *placer.scaled, why);
   CCTL_TRY(NewPlacement placement, placeInstancesOf(placer, desired));
   if (wanted.goal == Goal::kRollOut)
     CCTL_CHECK(warnOfShortages(

@@ -22,7 +22,7 @@ bool answersHost(Operation& operation, const HostName& asking, const Endpoint& e
 std::string findSplitFiles(FileSurvey& survey, const Planned& planned) {
   const Manifest& manifest = planned.intent.manifest();
   const Placement before = placementOf(manifest.service, planned.snapshot.desired);
-  const bool splits = before.size() == 1 && planned.intent.instances.size() > 1 &&
+  const bool splits = before.size() == 1 && planned.wholePlacement().size() > 1 &&
                       !manifest.routes.empty() && !manifest.isReplicaSet() && keepsFiles(manifest);
   return splits ? survey.nameFiles(before, lastingPathsOf(manifest)) : "";
 }

@@ -19,8 +19,10 @@ struct ServicePlan {
   std::string unfinished;      // the version of a rollout that has not ended
   std::string open_text;       // what that rollout is
   Remedies remedies;
-  std::string under_way;    // who holds its lock
-  bool is_blocked = false;  // the inventory has changes that its waiting canary keeps out
+  std::string under_way;       // who holds its lock
+  std::optional<Scale> scale;  // in effect now
+  bool ends_scale = false;     // by an edit of the count
+  bool is_blocked = false;     // the inventory has changes that its waiting canary keeps out
 
   // The work.
   std::shared_ptr<const Inventory> inventory;  // has the manifest of `planned`

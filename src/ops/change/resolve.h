@@ -12,7 +12,9 @@ struct DeployRequest : RolloutOptions {
   ServiceName service{};  // or application
   Version version{};
   ReleaseSources sources{};
-  JobCheckout job{};  // in a master
+  JobCheckout job{};          // in a master
+  bool interrupts = false;    // a rollback ends the running rollout
+  bool spares_apply = false;  // but not that of an `apply`
 };
 // It contacts no host if the local store has the release.
 [[nodiscard]] Result<Wanted> resolve(Operation& operation, const DeployRequest& request);

@@ -18,6 +18,7 @@ struct RolloutOptions : ChangeOptions {
   std::optional<GitCommit> source_commit{};  // in a master: as its client says
   bool orders_certificates = false;          // as `apply` does
   std::optional<RestoreSource> with_data{};  // a rollback also restores this snapshot
+  std::string takes_over{};                  // the ID of a running operation, whose locks it takes
   ProcfileUse procfile{};                    // of a commit that the command builds
   std::function<Result<void>(const std::string& question)> confirm{};  // set only at a terminal
 };
@@ -66,6 +67,9 @@ struct WantedService {
 
   // The placement. With `moves`, only those instances change, and only their host.
   std::map<int, HostName> moves{};
+  bool only_adds = false;                  // `moves` has further instances
+  std::optional<Scale> scale{};            // with `only_adds`: what they make the count
+  bool starts_if_stopped = false;          // if all of its instances are
   std::optional<RestoreSource> restore{};  // the data of its only instance, or of that of `moves`
   Placement approved{};                    // new instances go there if the rules allow it
   bool has_canary = true;                  // with `canary_only`; false: no instance changes

@@ -74,7 +74,7 @@ Result<RestoreChoice> chooseRestoreHost(Operation& operation, const Manifest& ma
   if (!to) CCTL_CHECK(markUnreachable(operation, occupancy));
   CCTL_TRY(choice.move,
            manifest.place.count
-               ? planMove(operation, occupancy, manifest, placed, to)
+               ? planMove(operation, occupancy, manifest, all.at(manifest.service), placed, to)
                : moveToSuccessor({operation.inventory(), manifest, occupancy}, placed, to));
   return choice;
 }

@@ -33,7 +33,8 @@ void chooseMoves(Operation& operation, const DrainRequest& request, const HostMa
       outcome.held.push_back(id);
     else if (request.keep_data && manifest.stateful)
       outcome.stuck.push_back({id, fmt::format("{} stays with its data", id)});
-    else if (const Result<Move> move = planMove(operation, occupancy, manifest, {id, host}))
+    else if (const Result<Move> move =
+                 planMove(operation, occupancy, manifest, desired, {id, host}))
       moves.moves.push_back(*move);
     else
       outcome.stuck.push_back({id, move.error().message});
@@ -219,10 +220,7 @@ Result<DrainOutcome> drain(Operation& operation, const DrainRequest& request) {
       outcome.error = removed.error();
   CommandEnd end{outcome.propagation};
   if (!outcome.services.empty() || !outcome.stopped.empty()) end.unsynced.reset();
-  const bool was_refused = was_in_vain && !outcome.services.empty() &&
-                           std::ranges::none_of(outcome.services, [](const auto& one) {
-                             return one.outcome.has_value();
-                           });
+  const bool was_refused = was_in_vain && !outcome.services.empty() && !outcome.hasBegunAny();
   if (!request.dry_run && !was_refused) outcome.propagation = finish(operation, end);
   return outcome;
 }

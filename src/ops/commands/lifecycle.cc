@@ -2,6 +2,9 @@
 
 #include <algorithm>
 
+#include "model/config/master_service.h"
+#include "model/core/node_set.h"
+#include "model/core/signals.h"
 #include "ops/artifacts/release_source.h"
 #include "ops/change/finish.h"
 #include "ops/core/contacts.h"
@@ -31,14 +34,16 @@ Error nothingSelected(const Inventory& inventory, const LifecycleRequest& reques
 }
 
 // The targets that are deployed, but have left the inventory, as after a rename. They can only
-// stop.
+// stop. The installed masters have no manifest there either, and can also start.
 Result<std::vector<ServiceName>> findFormerServices(Operation& operation,
                                                     const LifecycleRequest& request) {
   std::set<ServiceName> former;
   for (const Target& target : request.targets) {
     const auto known = operation.inventory().service(target.service.str());
     if (known) continue;
-    if (request.action != Action::kStop ||
+    const bool starts_masters =
+        request.action == Action::kStart && target.service.str() == kMasterService;
+    if ((request.action != Action::kStop && !starts_masters) ||
         readDesired(operation.registers, target.service).value_or(Desired()).placement.empty())
       return fail(known.error());
     former.insert(target.service);
@@ -84,7 +89,8 @@ Result<Intents> selectInstances(Operation& operation, const LifecycleRequest& re
         Intent{request.action, plainSetting(operation, service), chosen.placed});
     intent.signal = request.signal;
     intent.without_data = request.without_data;
-    if (request.action == Action::kRestart || request.action == Action::kReload)
+    if (request.action == Action::kRestart || request.action == Action::kReload ||
+        request.action == Action::kDrain)
       intent.other_hosts = hostsOf(placementOf(service, desired));
   }
   if (!outcome.selected.empty() || !outcome.held.empty()) return intents;
@@ -106,8 +112,10 @@ Result<Intents> findIntents(Operation& operation, const LifecycleRequest& reques
     if (!intent.instances.empty()) services.push_back(intent.service());
   connectForChange(operation, services, Need::kStarted);
   const std::vector<HostName> hosts = hostsOf(outcome.selected);
-  // An older shim is upgraded before it starts something, as for a deploy.
-  if (request.action == Action::kStart || request.action == Action::kRestart) {
+  // An older shim is upgraded before it starts something, as for a deploy. It would also restart a
+  // drained instance.
+  if (request.action == Action::kStart || request.action == Action::kRestart ||
+      request.action == Action::kDrain) {
     CCTL_TRY(const ConcernedHosts usable, awaitConcerned(operation, hosts, request.mayMiss()));
     operation.fleet.begin(namesOf(usable.connected), Need::kPlaced);
   }
@@ -123,9 +131,10 @@ Result<Intents> findIntents(Operation& operation, const LifecycleRequest& reques
     if (request.action == Action::kRestart) intent.hosts = hostsOf(intent.reachable());
     if (request.action == Action::kStart) intent.other_hosts = hostsOf(intent.reachable());
   }
-  // A stop is also recorded for skipped hosts.
+  // A stop and a drain are also recorded for skipped hosts.
   std::erase_if(intents, [](const Intent& one) {
-    return (one.action == Action::kStop ? one.instances : one.reachable()).empty();
+    const bool is_recorded = one.action == Action::kStop || one.action == Action::kDrain;
+    return (is_recorded ? one.instances : one.reachable()).empty();
   });
   return intents;
 }
@@ -142,10 +151,11 @@ Result<void> keepFromUndrain(Operation& operation, const Placement& selected) {
 }
 
 // For the history of the service whose failures begin at `first`.
-ChangeEnd endOfAction(const LifecycleOutcome& outcome, size_t first) {
-  return outcome.failures.size() > first
-             ? ChangeEnd{Ending::kFailed, outcome.failures.back().problem}
-             : ChangeEnd::of(outcome.error);
+ChangeEnd endOfAction(const Intent& intent, const LifecycleOutcome& outcome, size_t first) {
+  if (outcome.failures.size() > first) return {Ending::kFailed, outcome.failures.back().problem};
+  if (outcome.error || intent.action != Action::kSignal) return ChangeEnd::of(outcome.error);
+  return {Ending::kDone, fmt::format("SIG{} to {}", signalName(intent.signal),
+                                     foldNames(instancesOf(intent.reachable())))};
 }
 
 // Each service is ready, or down, before the next begins.
@@ -162,7 +172,7 @@ Result<void> actInOrder(Operation& operation, const LifecycleRequest& request, C
     if (auto done = actOnService(operation, change, intent, request.renewal_action, outcome); !done)
       outcome.error = done.error();
     if (is_operators_stop && !outcome.error) pushStopToLinks(operation, intent.service());
-    change.finish(intent.service(), endOfAction(outcome, failures));
+    change.finish(intent.service(), endOfAction(intent, outcome, failures));
     if (outcome.error || (!outcome.failures.empty() && !starts)) break;
   }
   return {};
@@ -190,7 +200,7 @@ Result<void> restartAll(Operation& operation, const LifecycleRequest& request, C
     if (auto done = actOnService(own, change, intents[i], request.renewal_action, part); !done)
       part.error = done.error();
     const TaskTurn turn(own.runtime(), is_taken);
-    change.finish(intents[i].service(), endOfAction(part, 0));
+    change.finish(intents[i].service(), endOfAction(intents[i], part, 0));
     return TaskEnd{.has_failed = part.error || !part.failures.empty()};
   };
   CCTL_CHECK(runTasks(operation, std::move(list), restart));
@@ -278,7 +288,8 @@ Result<LifecycleOutcome> lifecycle(Operation& operation, const LifecycleRequest&
 }
 
 Result<bool> keepDown(Operation& operation, const Placement& placed, ChangeOutcome& outcome) {
-  const Manifest& manifest = operation.inventory().services.at(placed.front().instance.service);
+  const RunSetting setting = plainSetting(operation, placed.front().instance.service);
+  const Manifest& manifest = *setting.manifest;
   for (const InstanceId& failed : instancesOf(outcome.failures)) {
     if (std::ranges::count(manifest.depends_on, failed.service) == 0) continue;
     CCTL_TRY(const ServiceEndpoints published, readEndpoints(operation.registers, failed.service));

@@ -1,4 +1,4 @@
-// `start`, `stop`, `restart`, `reload` and `signal`.
+// `start`, `stop`, `restart`, `reload` and `signal`, and `drain` and `undrain` of an instance.
 #pragma once
 
 #include "ops/commands/service_action.h"

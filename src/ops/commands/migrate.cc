@@ -66,7 +66,8 @@ Result<MigrateOutcome> migrate(Operation& operation, const MigrateRequest& reque
       operation.events.step(placed.instance.text(), fmt::format("is on {} already", placed.host));
       continue;
     }
-    CCTL_TRY(const Move move, planMove(operation, occupancy, *manifest, placed, request.to));
+    CCTL_TRY(const Move move,
+             planMove(operation, occupancy, *manifest, desired, placed, request.to));
     moves.moves.push_back(move);
   }
   const MoveSettings settings{request, "migrate"};

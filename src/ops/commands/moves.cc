@@ -13,6 +13,7 @@
 #include "ops/engine/occupancy.h"
 #include "ops/engine/reconcile.h"
 #include "ops/plan/handovers.h"
+#include "ops/plan/scaling.h"
 #include "ops/plan/targets.h"
 #include "protocol/staging.h"
 
@@ -53,11 +54,12 @@ Result<bool> redirect(Operation& operation, ServiceMoves& moves) {
   CCTL_TRY(const Manifest* manifest, operation.inventory().service(moves.service.str()));
   CCTL_TRY(Occupancy occupancy, occupancyForMoves(operation, all, manifest));
   CCTL_CHECK(markUnreachable(operation, occupancy));
+  CCTL_TRY(const Desired desired, readDesired(operation.registers, moves.service));
   bool any = false;
   for (Move& move : moves.moves) {
     const HostCondition& target = occupancy.conditionOf(move.to);
     const bool is_closed = target.is_drained || target.is_down;
-    CCTL_TRY(move, planMove(operation, occupancy, *manifest, {move.id, move.from},
+    CCTL_TRY(move, planMove(operation, occupancy, *manifest, desired, {move.id, move.from},
                             is_closed ? std::nullopt : std::optional(move.to)));
     any |= is_closed;
   }
@@ -77,32 +79,6 @@ bool isOnNewHosts(Operation& operation, const WantedService& wanted, const Servi
     });
     return reply && reply->has_release;
   });
-}
-
-// One service's moves, as a rollout of what is deployed to other places.
-Result<WantedService> resolveMoves(Operation& operation, const MoveSettings& settings,
-                                   const ServiceMoves& moves) {
-  CCTL_TRY(const RunSetting deployed, asDeployed(operation, moves));
-  WantedService wanted = wantedFromInventory(operation, moves.service, settings.action, {settings});
-  wanted.inventory = {deployed.owner, deployed.inventory};
-  wanted.version = moves.version;
-  wanted.restore = settings.restore;
-  wanted.stateful |= deployed.manifest->stateful;
-  CCTL_CHECK(resolveDeployedRelease(operation, wanted));
-  // A move must not begin without the files that a new host needs.
-  if (const auto on_hosts = wanted.release->on_hosts;
-      on_hosts && !(on_hosts->knows_programs && isOnNewHosts(operation, wanted, moves))) {
-    CCTL_TRY(const ReleaseSource whole, on_hosts->download(operation));
-    CCTL_CHECK(setRelease(whole, wanted));
-  }
-  return wanted;
-}
-
-Wanted withMoves(WantedService service, const ServiceMoves& moves) {
-  for (const Move& move : moves.moves) service.moves[move.id.index] = move.to;
-  Wanted wanted;
-  wanted.add(std::move(service));
-  return wanted;
 }
 
 // Leaves the sync to the scheduler.
@@ -186,14 +162,17 @@ Result<void> moveAll(Operation& caller, const MoveSettings& settings,
   CCTL_TRY(TasksDone done, runTasks(operation, std::move(list), move));
   if (done.unsynced)
     done.so_far.add(syncAfterChange(operation, *done.unsynced, CheckoutUse::kIfCurrent));
-  if (std::ranges::any_of(outcome.services,
-                          [](const auto& one) { return one.outcome.has_value(); }))
-    outcome.propagation.add(std::move(done.so_far));
+  if (outcome.hasBegunAny()) outcome.propagation.add(std::move(done.so_far));
   outcome.error = joinErrors(errors);
   return {};
 }
 
 }  // namespace
+
+bool MigrateOutcome::hasBegunAny() const {
+  return std::ranges::any_of(services,
+                             [](const ServiceMoves& one) { return one.outcome.has_value(); });
+}
 
 bool MigrateOutcome::hasMovedAny() const {
   return std::ranges::any_of(services, [](const ServiceMoves& one) {
@@ -222,8 +201,12 @@ Result<void> markUnreachable(Operation& operation, Occupancy& occupancy) {
 }
 
 Result<Move> planMove(Operation& operation, Occupancy& occupancy, const Manifest& manifest,
-                      const Placed& placed, const std::optional<HostName>& to) {
-  const PlaceInput input{operation.inventory(), manifest, occupancy};
+                      const Desired& desired, const Placed& placed,
+                      const std::optional<HostName>& to) {
+  const PlaceInput input{.inventory = operation.inventory(),
+                         .manifest = manifest,
+                         .occupancy = occupancy,
+                         .scaled = scaledCount(desired, manifest)};
   Result<HostChoice> choice;
   if (to) {
     CCTL_CHECK(checkNewHost(input, placed, *to));
@@ -238,6 +221,31 @@ Result<Move> planMove(Operation& operation, Occupancy& occupancy, const Manifest
   const Move move{placed.instance, placed.host, to ? *to : choice->placed.host};
   occupancy.move(move);
   return move;
+}
+
+Result<WantedService> resolveMoves(Operation& operation, const MoveSettings& settings,
+                                   const ServiceMoves& moves) {
+  CCTL_TRY(const RunSetting deployed, asDeployed(operation, moves));
+  WantedService wanted = wantedFromInventory(operation, moves.service, settings.action, {settings});
+  wanted.inventory = {deployed.owner, deployed.inventory};
+  wanted.version = moves.version;
+  wanted.restore = settings.restore;
+  wanted.stateful |= deployed.manifest->stateful;
+  CCTL_CHECK(resolveDeployedRelease(operation, wanted));
+  // A move must not begin without the files that a new host needs.
+  if (const auto on_hosts = wanted.release->on_hosts;
+      on_hosts && !(on_hosts->knows_programs && isOnNewHosts(operation, wanted, moves))) {
+    CCTL_TRY(const ReleaseSource whole, on_hosts->download(operation));
+    CCTL_CHECK(setRelease(whole, wanted));
+  }
+  return wanted;
+}
+
+Wanted withMoves(WantedService service, const ServiceMoves& moves) {
+  for (const Move& move : moves.moves) service.moves[move.id.index] = move.to;
+  Wanted wanted;
+  wanted.add(std::move(service));
+  return wanted;
 }
 
 Result<std::unique_ptr<Lease>> lockHost(Operation& operation, const HostName& host,

@@ -21,6 +21,7 @@ struct ServiceMoves {
 struct MigrateOutcome : ChangeOutcome {
   std::vector<ServiceMoves> services;
 
+  bool hasBegunAny() const;
   // Whether an instance has moved, or may have: one whose move was not wholly undone.
   bool hasMovedAny() const;
 };
@@ -42,7 +43,13 @@ Result<Occupancy> occupancyForMoves(Operation& operation, const AllDesired& all,
 Result<void> markUnreachable(Operation& operation, Occupancy& occupancy);
 // Chooses or checks the new host, and enters the move into `occupancy`.
 Result<Move> planMove(Operation& operation, Occupancy& occupancy, const Manifest& manifest,
-                      const Placed& placed, const std::optional<HostName>& to = {});
+                      const Desired& desired, const Placed& placed,
+                      const std::optional<HostName>& to = {});
+
+// One service's moves, as a rollout of what is deployed to other places. `moves` has its target.
+Result<WantedService> resolveMoves(Operation& operation, const MoveSettings& settings,
+                                   const ServiceMoves& moves);
+Wanted withMoves(WantedService service, const ServiceMoves& moves);
 
 // One drain or undrain of a host at a time. Null for a dry run, which only looks.
 Result<std::unique_ptr<Lease>> lockHost(Operation& operation, const HostName& host,

@@ -29,7 +29,8 @@ Result<DeployOutcomes> predictOutcomes(Operation& operation, const Wanted& wante
   CCTL_TRY(const Seen seen, observeWithoutLock(operation, wanted));
   const Proposal proposal = decide(wanted, seen);
   CCTL_CHECK(acceptProposal(operation, proposal));
-  CCTL_CHECK(checkUnlocked(operation, wanted.scope, options.lock_wait));
+  if (options.takes_over.empty())
+    CCTL_CHECK(checkUnlocked(operation, wanted.scope, options.lock_wait));
   DeployOutcomes outcomes;
   for (const ServicePlan& plan : proposal.services) {
     const SeenService& own = seen.services.at(plan.service);

@@ -8,6 +8,7 @@
 #include "ops/artifacts/release_source.h"
 #include "ops/artifacts/spare_specs.h"
 #include "ops/artifacts/specs.h"
+#include "ops/commands/interruption.h"
 #include "ops/core/checkout.h"
 #include "ops/core/command_snapshot.h"
 #include "ops/core/contacts.h"
@@ -140,11 +141,16 @@ void readOpenChange(Earlier& earlier, bool is_named) {
       }
 }
 
-Result<void> findEarlier(Operation& operation, bool has_version, bool is_named, Earlier& found) {
+Result<void> findEarlier(Operation& operation, bool has_version, bool is_named,
+                         const std::optional<RunningRollout>& interrupted, Earlier& found) {
   const Desired& desired = found.desired;
   const OpenChange open = openChangeOf(desired);
   if (!has_version && !is_named && open.kind == OpenKind::kNone && !desired.good.empty()) {
-    CCTL_TRY(found.failed, triedInVain(operation, desired, found.service));
+    if (!interrupted) {
+      CCTL_TRY(found.failed, triedInVain(operation, desired, found.service));
+    } else if (!interrupted->hasTakenEffect(found.service, desired)) {
+      found.failed = interrupted->holders.begin()->second.to;
+    }
   }
   found.hosts = hostsToAsk(operation.inventory(), desired);
   CCTL_TRY(found.now, deployedSpec(operation, found.service, desired, found.hosts));
@@ -173,7 +179,7 @@ Error overtakenBy(const Desired& newest, const ServiceName& service, const std::
 }
 
 void warnOfChoice(Operation& operation, const std::vector<Earlier>& processes,
-                  const RollbackTargets& targets, const Version& version) {
+                  const RollbackTargets& targets, const Version& version, bool interrupts) {
   const ServiceName name = operation.inventory().applicationOf(processes.front().service);
   for (size_t i = 0; i < processes.size(); ++i) {
     const Desired& desired = processes[i].desired;
@@ -185,7 +191,9 @@ void warnOfChoice(Operation& operation, const std::vector<Earlier>& processes,
               "'deploy' and 'apply' with that version's manifest bring its processes back",
               version, processes[i].service));
   }
-  if (std::ranges::any_of(processes, [](const Earlier& one) { return one.failed.empty(); })) return;
+  if (interrupts ||
+      std::ranges::any_of(processes, [](const Earlier& one) { return one.failed.empty(); }))
+    return;
   const Remedies further = forBadChange({.service = processes.front().service,
                                          .desired = processes.front().desired,
                                          .inventory = &operation.inventory()});
@@ -484,7 +492,7 @@ Result<void> returnToTargets(Operation& operation, Operation& seen, Operation& r
       operation,
       std::ranges::find(processes, wanted.services.front().service, &Earlier::service)->desired,
       outcome);
-  warnOfChoice(operation, processes, targets, outcome.version);
+  warnOfChoice(operation, processes, targets, outcome.version, request.interrupts);
   auto deployed = rollOut(operation, wanted);
   const bool is_of_then = !deployed && deployed.error().code == Code::kBadInput &&
                           deployed.error().cause != Cause::kPortInUse;
@@ -495,12 +503,11 @@ Result<void> returnToTargets(Operation& operation, Operation& seen, Operation& r
   return {};
 }
 
-}  // namespace
-
-Result<RollbackOutcome> rollback(Operation& operation, const DeployRequest& request,
-                                 const std::optional<Version>& version, const std::string& change) {
+Result<RollbackOutcome> rollBackChange(Operation& operation, const DeployRequest& request,
+                                       const std::optional<Version>& version,
+                                       const std::string& change,
+                                       const std::optional<RunningRollout>& interrupted) {
   const std::vector<ServiceName> names = operation.inventory().processesOf(request.service);
-  connectForChange(operation, names, Need::kPlaced);
   CCTL_TRY(const auto snapshot, CommandSnapshot::read(operation, registersOfChoice(names)));
   Operation& seen = snapshot->operation();
   std::vector<Earlier> processes(names.size());
@@ -534,7 +541,7 @@ Result<RollbackOutcome> rollback(Operation& operation, const DeployRequest& requ
   Result<void> found;
   const auto find_earlier = [&] {
     for (Earlier& one : processes)
-      if (found) found = findEarlier(seen, version.has_value(), !change.empty(), one);
+      if (found) found = findEarlier(seen, version.has_value(), !change.empty(), interrupted, one);
   };
   runTogether(operation,
               {find_earlier, [&] { releases = CommandSnapshot::read(operation, digests); }});
@@ -548,6 +555,22 @@ Result<RollbackOutcome> rollback(Operation& operation, const DeployRequest& requ
   CCTL_CHECK(returnToTargets(operation, seen, (*releases)->operation(), request, processes, version,
                              change, outcome));
   return outcome;
+}
+
+}  // namespace
+
+Result<RollbackOutcome> rollback(Operation& operation, const DeployRequest& request,
+                                 const std::optional<Version>& version, const std::string& change) {
+  connectForChange(operation, operation.inventory().processesOf(request.service), Need::kPlaced);
+  if (!request.interrupts)
+    return rollBackChange(operation, request, version, change, std::nullopt)
+        .map_error(
+            [&](const Error& error) { return withAdviceToInterrupt(operation, request, error); });
+  CCTL_TRY(const RunningRollout running, findRunningRollout(operation, request));
+  warnOfRunningHook(operation, running);
+  DeployRequest own = request;
+  own.takes_over = running.id;
+  return rollBackChange(operation, own, version, change, running);
 }
 
 }  // namespace cctl::ops

@@ -2,7 +2,9 @@
 
 #include <algorithm>
 
+#include "model/config/master_service.h"
 #include "model/core/node_set.h"
+#include "model/reference/key_versions.h"
 #include "ops/core/probe.h"
 #include "ops/core/render_context.h"
 #include "ops/engine/data_presence.h"
@@ -14,11 +16,18 @@
 #include "ops/engine/renewals.h"
 #include "ops/engine/view_checks.h"
 #include "ops/plan/availability.h"
+#include "ops/plan/instance_drain.h"
 #include "ops/plan/ownership.h"
 #include "ops/plan/targets.h"
+#include "protocol/features.h"
 
 namespace cctl::ops {
 namespace {
+
+bool keepsProcesses(Action action) {
+  return action == Action::kReload || action == Action::kSignal || action == Action::kDrain ||
+         action == Action::kUndrain;
+}
 
 // The dry run and the result list the instances by index.
 void reportOrder(const Operation& operation, const Planned& restart) {
@@ -31,9 +40,23 @@ void reportOrder(const Operation& operation, const Planned& restart) {
                           "does not serve, and restarts first; if that fails, the command ends");
 }
 
+// An older master would put the instance back into the configs of its clients.
+Result<void> checkDrain(Operation& operation, const Planned& drain, Patience patience) {
+  const auto& [intent, snapshot, plan] = drain;
+  CCTL_CHECK(checkMayDrain(snapshot, intent.manifest(), intent.instances, plan.before->serving,
+                           intent.allows_degraded));
+  if (patience == Patience::kWaits)  // a dry run upgrades no shim
+    for (const HostConnection* host : connectedOf(operation.fleet, hostsOf(intent.reachable())))
+      CCTL_CHECK(checkFeatures(*host, {protocol::kDrainFeature}));
+  CCTL_TRY(const Desired masters, readDesired(operation.registers, ServiceName(kMasterService)));
+  return checkMastersAccept(masters.version,
+                            {{intent.service().str(), "drained instance", "0.10.0"}});
+}
+
 Result<Planned> planAction(Operation& operation, Operation& observer, const Intent& intent,
                            Patience patience) {
   CCTL_TRY(Planned planned, planIntent(observer, intent));
+  if (intent.action == Action::kDrain) CCTL_CHECK(checkDrain(operation, planned, patience));
   if (intent.action != Action::kRestart) return planned;
   reportOrder(operation, planned);
   CCTL_CHECK(checkViewsFor(operation, planned));
@@ -146,7 +169,10 @@ Result<void> finishAction(Operation& operation, Change& change, const Planned& p
   Lease& lease = change.lease(planned.intent.service());
   const Action action = planned.intent.action;
   CCTL_CHECK(checkOnlyInstancesFailed(done));
-  if (action == Action::kReload || action == Action::kSignal) return {};
+  const std::vector<InstanceId> ids = instancesOf(planned.intent.instances);
+  if (action == Action::kDrain) done.results.signalled = ids;
+  if (action == Action::kUndrain) done.results.signalled = withoutDrained(planned.snapshot, ids);
+  if (keepsProcesses(action)) return {};
   if (action == Action::kStart) {
     for (const InstanceFailure& failure : std::exchange(done.failures, {})) {
       CCTL_TRY(const auto rest,
@@ -184,8 +210,7 @@ Result<void> recoverBeforeAction(Operation& operation, Change& change, const Ser
 Result<void> actOnService(Operation& operation, Change& change, const Intent& intent,
                           const std::string& renewal_action, LifecycleOutcome& outcome) {
   Lease& lease = change.lease(intent.service());
-  if (intent.action != Action::kReload && intent.action != Action::kSignal)
-    CCTL_CHECK(removeOrphans(operation, change, intent, false));
+  if (!keepsProcesses(intent.action)) CCTL_CHECK(removeOrphans(operation, change, intent, false));
   CCTL_TRY(Planned planned,
            planAction(operation, change.observerFor(operation), intent, Patience::kWaits));
   change.dropSnapshot();

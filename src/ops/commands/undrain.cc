@@ -8,6 +8,7 @@
 #include "ops/core/observe.h"
 #include "ops/engine/host_sizes.h"
 #include "ops/plan/handovers.h"
+#include "ops/plan/scaling.h"
 
 namespace cctl::ops {
 namespace {
@@ -124,7 +125,12 @@ Result<void> findMovesBack(Operation& operation, const UndrainRequest& request,
     for (const auto& [index, hold] : all.at(service).held) rules.staying.insert(index);
     for (const InstanceId& id : mark.moved)
       if (id.service == service) rules.returning.insert(id.index);
-    auto moves = movesTowards({inventory, inventory.services.at(service), occupancy}, host, rules);
+    const Manifest& manifest = inventory.services.at(service);
+    auto moves = movesTowards({.inventory = inventory,
+                               .manifest = manifest,
+                               .occupancy = occupancy,
+                               .scaled = scaledCount(all.at(service), manifest)},
+                              host, rules);
     for (const Move& move : moves) occupancy.move(move);
     if (!moves.empty()) back.services.emplace_back(service, all.at(service), std::move(moves));
   }

@@ -181,7 +181,11 @@ Result<EndpointsByService> endpointsFor(registry::Registers& registers, const Ma
   EndpointsByService all;
   CCTL_TRY(auto lists,
            readEndpointsOf(registers, {manifest.depends_on.begin(), manifest.depends_on.end()}));
-  for (auto& [service, list] : lists) all[service] = std::move(list.endpoints);
+  for (auto& [service, list] : lists) {
+    std::erase_if(list.endpoints,
+                  [](const Endpoint& one) { return one.state == EndpointState::kDraining; });
+    all[service] = std::move(list.endpoints);
+  }
   return all;
 }
 

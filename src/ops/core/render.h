@@ -12,7 +12,7 @@ namespace cctl::ops {
 
 using EndpointsByService = std::map<ServiceName, std::vector<Endpoint>>;
 
-// The endpoints of all that the service depends on, from the registers.
+// The endpoints of all that the service depends on, from the registers, except drained ones.
 [[nodiscard]] Result<EndpointsByService> endpointsFor(registry::Registers& registers,
                                                       const Manifest& manifest);
 

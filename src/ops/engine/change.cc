@@ -24,7 +24,7 @@ Result<std::unique_ptr<Change>> Change::begin(Operation& operation, const Change
     // Once all are there: one that is let go before is left to whoever comes next, as it was.
     for (const auto& [service, lease] : change->leases_)
       if (lease->leftBehind()) CCTL_CHECK(change->takeOver(service, *lease));
-    return {};
+    return change->awaitNotice(request);
   }();
   if (!locked) {
     change->open_.clear();  // nothing was done, so there is nothing to tell
@@ -52,11 +52,23 @@ Result<void> Change::lock(const ChangeRequest& request, const ServiceName& servi
   LockRequest wanted{service.str(), record, request.lock_wait, request.force,
                      &operation_.runtime()};
   wanted.queues = request.queues;
+  wanted.takes_over = request.takes_over;
   CCTL_TRY(auto lease,
            Lease::acquire(operation_.registers, wanted, operation_.events, operation_.cancel));
   operation_.registers.guard(*lease);
   leases_[service] = std::move(lease);
   open_.insert(service);
+  return {};
+}
+
+// Until its next heartbeat, a holder that still runs may write what this change has just changed.
+Result<void> Change::awaitNotice(const ChangeRequest& request) {
+  if (!request.force && request.takes_over.empty()) return {};
+  for (const auto& [service, lease] : leases_)
+    if (const auto& left = lease->leftBehind(); left && !isLeftBehind(*left, operation_.identity)) {
+      operation_.events.step(service.str(), "waits until the previous lock holder has noticed");
+      return operation_.runtime().sleep(kHeartbeatEvery + Millis(1000), operation_.cancel);
+    }
   return {};
 }
 

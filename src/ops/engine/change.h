@@ -41,6 +41,7 @@ struct ChangeRequest {
   // Of each service that is rolled out, as seen before the lock.
   std::map<ServiceName, VersionChange> rollouts = {};
   std::vector<HostName> other_hosts = {};  // that its plans observe too
+  std::string takes_over = {};             // see LockRequest
 };
 
 // For dry runs, which lock nothing: kLocked as Change::begin would say it now. A holder that could
@@ -87,6 +88,7 @@ class Change {
   explicit Change(Operation& operation) : operation_(operation) {}
   [[nodiscard]] Result<void> lock(const ChangeRequest& request, const ServiceName& service,
                                   const std::string& id);
+  [[nodiscard]] Result<void> awaitNotice(const ChangeRequest& request);
   [[nodiscard]] Result<void> takeOver(const ServiceName& service, Lease& lease);
 
   Operation& operation_;

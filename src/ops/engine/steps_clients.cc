@@ -150,12 +150,14 @@ Result<std::vector<Endpoint>> endpointsToKeep(const Execution& run, const Plan& 
   std::vector<Endpoint> endpoints;
   for (const ObservedInstance& one : plan.kept_running) {
     if (lost.contains(one.host)) continue;
-    // A master has withdrawn it, and publishes it again.
+    // An operator has drained it, or a master has withdrawn it and publishes it again.
     const bool stays_withdrawn =
-        one.is_impaired && !failed.contains(one.id) &&
+        !failed.contains(one.id) &&
         std::ranges::any_of(progress.published, [&](const Endpoint& entry) {
           return entry.instance == one.id && entry.host == one.host &&
-                 entry.version == one.version && entry.state == EndpointState::kUnhealthy;
+                 entry.version == one.version &&
+                 (entry.state == EndpointState::kDraining ||
+                  (entry.state == EndpointState::kUnhealthy && one.is_impaired));
         });
     if (stays_withdrawn) continue;
     Running running{one.host, one.generation, one.version, one.ports};

@@ -176,7 +176,8 @@ Result<DeployOutcome> deployMasters(Operation& operation, const MastersRequest& 
                         .options = {options},
                         .inventory = std::make_shared<const Inventory>(
                             withSpec(operation.inventory(), std::move(spec))),
-                        .version = release.info.version};
+                        .version = release.info.version,
+                        .starts_if_stopped = true};
   CCTL_CHECK(setRelease(release, masters));
   Wanted wanted{.settings = CheckoutUse::kRestore};
   wanted.add(std::move(masters));

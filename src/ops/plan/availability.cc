@@ -110,6 +110,10 @@ void guardWaves(const Manifest& manifest, const std::set<InstanceId>& serving, P
   }
 }
 
+std::string servingText(const Dip& dip) {
+  return dip.left.empty() ? "no instance" : counted(dip.left.size(), "instance");
+}
+
 std::string missingPeersText(const Snapshot& snapshot, const Dip& dip) {
   constexpr size_t kMostNamed = 3;
   const Placement missing = missingPeers(snapshot, dip);
@@ -126,17 +130,18 @@ std::optional<Shortfall> findShortfall(const Snapshot& snapshot, const Manifest&
   if (dip.stopped.empty() || dip.left.size() >= keeps) return std::nullopt;
   const auto may_return = [&](const Placed& one) {
     const protocol::InstanceStatus* status = snapshot.current(one.host, one.instance.index);
-    return status != nullptr && status->wanted && status->state != protocol::InstanceState::kFailed;
+    return status != nullptr && status->wanted &&
+           status->state != protocol::InstanceState::kFailed &&
+           !isDrained(snapshot.published, one.instance.index);
   };
   const auto returning =
       static_cast<size_t>(std::ranges::count_if(missingPeers(snapshot, dip), may_return));
   const int least = manifest.upgrade.min_serving;
-  return Shortfall{
-      fmt::format("stopping {} would leave {} serving{}{}", foldNames(dip.stopped),
-                  dip.left.empty() ? "no instance" : counted(dip.left.size(), "instance"),
-                  least > 0 ? fmt::format(" (upgrade.min_serving is {})", least) : "",
-                  missingPeersText(snapshot, dip)),
-      dip.left.size() + returning >= keeps};
+  return Shortfall{fmt::format("stopping {} would leave {} serving{}{}", foldNames(dip.stopped),
+                               servingText(dip),
+                               least > 0 ? fmt::format(" (upgrade.min_serving is {})", least) : "",
+                               missingPeersText(snapshot, dip)),
+                   dip.left.size() + returning >= keeps};
 }
 
 }  // namespace cctl::ops

@@ -38,6 +38,7 @@ Plan planInSafeOrder(const Manifest& manifest, const ServiceState& before, bool 
 // Rule 3. `serving` were seen to serve.
 void guardWaves(const Manifest& manifest, const std::set<InstanceId>& serving, Plan& plan);
 
+std::string servingText(const Dip& dip);  // "no instance", "2 instances"
 // ", because api/2 on host3 fails its readiness check, and ..."; empty if no instance is missing.
 std::string missingPeersText(const Snapshot& snapshot, const Dip& dip);
 

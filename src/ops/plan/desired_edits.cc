@@ -107,6 +107,18 @@ void commitTargets(const Planned& planned, const PlanOutcome& outcome, Desired& 
       desired.targets.failed.insert(one.id.index);
 }
 
+void removePlace(int index, Desired& desired) {
+  desired.placement.erase(index);
+  desired.held.erase(index);
+  markCaughtUp(index, desired);
+}
+
+// What a rollout changes besides its spec and the hosts of its instances.
+void recordCount(const Intent& intent, Desired& desired) {
+  desired.held.insert(intent.stay_stopped.begin(), intent.stay_stopped.end());
+  if (intent.only_adds) desired.scale = intent.scale;
+}
+
 // A new place may have been written although the write reported an error.
 void restorePlaces(const Planned& planned, const PlanOutcome& outcome, Desired& desired) {
   const std::map<int, std::string>& before = planned.snapshot.desired.placement;
@@ -114,7 +126,8 @@ void restorePlaces(const Planned& planned, const PlanOutcome& outcome, Desired& 
     if (before.contains(one.instance.index))
       desired.placement[one.instance.index] = before.at(one.instance.index);
   for (const Placed& one : planned.intent.instances)
-    if (!before.contains(one.instance.index)) desired.placement.erase(one.instance.index);
+    if (!before.contains(one.instance.index)) removePlace(one.instance.index, desired);
+  desired.scale = planned.snapshot.desired.scale;
 }
 
 // Until its handover is recorded, an instance belongs where its data is.
@@ -135,7 +148,9 @@ void commitPlaces(const Intent& intent, const PlanOutcome& outcome, Desired& des
       desired.placement[index] = firstPlaceOf(intent, one);
   }
   for (const int index : intent.released) desired.held.erase(index);
+  recordCount(intent, desired);
   if (intent.isMove()) return;
+  desired.scale = intent.scale;
   std::erase_if(desired.placement, [&](const auto& one) { return !placed.contains(one.first); });
   std::erase_if(desired.held, [&](const auto& one) { return !placed.contains(one.first); });
   desired.prefers_nat |= desired.version.empty();
@@ -218,14 +233,20 @@ DesiredEdit beginRollout(const Planned& planned, std::string by) {
     }
     if (!intent.isMove()) {
       desired.targets.open = openRolloutOf(planned);
+      desired.targets.open->moves_data = std::ranges::any_of(
+          intent.handovers, [](const auto& one) { return one.second.copies_data; });
       desired.changes.begun = changeMarkOf(planned);
     }
     desired.changes.restores = std::ranges::any_of(
         intent.handovers, [](const auto& one) { return one.second.restore.has_value(); });
     for (const Placed& one : intent.instances) {
-      if (intent.isMove()) desired.moving[one.instance.index] = one.host.str();
+      if (intent.only_adds)
+        desired.targets.behind.insert(one.instance.index);
+      else if (intent.isMove())
+        desired.moving[one.instance.index] = one.host.str();
       desired.placement.try_emplace(one.instance.index, firstPlaceOf(intent, one));
     }
+    recordCount(intent, desired);
   }};
 }
 
@@ -255,6 +276,16 @@ DesiredEdit recordMoves(std::vector<Move> moves) {
       desired.placement[move.id.index] = move.to.str();
       if (move.from != move.to) desired.left_on.insert(move.from.str());
       markCaughtUp(move.id.index, desired);
+    }
+  }};
+}
+
+DesiredEdit recordScale(std::optional<Scale> scale, Placement removed) {
+  return {[scale = std::move(scale), removed = std::move(removed)](Desired& desired) {
+    desired.scale = scale;
+    for (const auto& [id, host] : removed) {
+      removePlace(id.index, desired);
+      desired.left_on.insert(host.str());
     }
   }};
 }
@@ -340,6 +371,7 @@ DesiredEdit keepOnly(std::set<HostName> uncleared) {
       return !uncleared.contains(HostName(host));
     };
     desired.spec_digest.clear();
+    desired.scale.reset();
     std::erase_if(desired.placement, [&](const auto& one) { return is_cleared(one.second); });
     std::erase_if(desired.left_on, is_cleared);
   }};

@@ -25,6 +25,8 @@ DesiredEdit recordPlaces(Placement places);
 // The old copies become orphans, whose removal is thereby recorded. That includes a host which this
 // inventory lacks, because a master's inventory may have it.
 DesiredEdit recordMoves(std::vector<Move> moves);
+// The instances that `scale` removes become orphans, whose removal is thereby recorded.
+DesiredEdit recordScale(std::optional<Scale> scale, Placement removed);
 DesiredEdit recordRequest(MarkStep mark, Held held);
 // These instances were started at their targets, or have failed there.
 DesiredEdit recordRenewals(std::set<int> started, std::set<int> failed);

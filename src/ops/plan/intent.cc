@@ -6,6 +6,7 @@
 #include "ops/plan/availability.h"
 #include "ops/plan/differences.h"
 #include "ops/plan/handovers.h"
+#include "ops/plan/instance_drain.h"
 
 namespace cctl::ops {
 namespace {
@@ -106,8 +107,8 @@ Plan planSteps(const Snapshot& snapshot, const Intent& intent, const Batching& b
   switch (intent.action) {
     case Action::kStart:
       if (intent.without_quorum) return planOf({StartExistingStep{current}});
-      return planOf(
-          {MarkStep{ids, MarkStep::As::kStarted}, StartExistingStep{current}, PublishStep{ids}});
+      return planOf({MarkStep{ids, MarkStep::As::kStarted}, StartExistingStep{current},
+                     PublishStep{withoutDrained(snapshot, ids)}});
     case Action::kStop:
       return intent.without_quorum ? planOf({HoldStep{reachable}}) : planStop(snapshot, intent);
     case Action::kRestart:
@@ -123,6 +124,10 @@ Plan planSteps(const Snapshot& snapshot, const Intent& intent, const Batching& b
       return planRemoval(snapshot, drain);
     case Action::kPause:
       return planPause(snapshot, reachable, drain);
+    case Action::kDrain:
+      return planInstanceDrain(snapshot, intent.instances, reachable, drain);
+    case Action::kUndrain:
+      return planInstanceUndrain(snapshot, reachable);
     case Action::kDeploy:
     case Action::kMove:
       break;
@@ -143,8 +148,9 @@ bool heedsLapses(const Intent& intent) {
 }  // namespace
 
 std::string_view actionName(Action action) {
-  constexpr std::string_view kNames[] = {"deploy", "move",   "start",    "stop",   "restart",
-                                         "reload", "signal", "withdraw", "remove", "pause"};
+  constexpr std::string_view kNames[] = {"deploy",  "move",   "start",  "stop",
+                                         "restart", "reload", "signal", "withdraw",
+                                         "remove",  "pause",  "drain",  "undrain"};
   return kNames[static_cast<size_t>(action)];
 }
 
@@ -178,6 +184,7 @@ PlanInput planInputOf(const Snapshot& snapshot, const Intent& intent) {
                   intent.stateful,
                   intent.handovers};
   for (const auto& [index, held] : snapshot.desired.held) input.held.push_back(index);
+  for (const auto& [index, held] : intent.stay_stopped) input.held.push_back(index);
   // A stop without a quorum needs no lock, so it may have come since the transaction began.
   for (const StateDifference& one : findDifferences(snapshot, nullptr))
     if (one.kind == Wrong::kUnrecordedStop) input.held.push_back(one.id.index);
@@ -192,6 +199,7 @@ PlanInput planInputOf(const Snapshot& snapshot, const Intent& intent) {
   input.is_known_good = intent.is_rollback;
   input.before = stateBefore(snapshot, intent);
   input.scale_out = intent.scale_out;
+  input.only_adds = intent.only_adds;
   input.canary_only = intent.canary_only;
   if (input.canary_only && !intent.force && !snapshot.desired.rolling_to.empty())
     for (const ObservedInstance& one : snapshot.compared)
@@ -259,9 +267,11 @@ EndpointStages predictEndpoints(const Planned& planned) {
         readyEndpoint(one, snapshot.hosts.at(one.host).address, intent.setting.version, ports,
                       intent.manifest().primary_probe);
   }
-  Plan whole = planOf({PublishStep{instancesOf(plan.kept_running)}});
+  Plan whole = planOf({PublishStep{withoutDrained(snapshot, instancesOf(plan.kept_running))}});
   whole.waves.insert(whole.waves.end(), plan.waves.begin(), plan.waves.end());
-  return endpointStages(whole, snapshot.published, fresh);
+  std::vector<Endpoint> before = snapshot.published;
+  std::erase_if(before, [](const Endpoint& one) { return one.state == EndpointState::kDraining; });
+  return endpointStages(whole, std::move(before), fresh);
 }
 
 int countReady(const Planned& planned, const PlanOutcome& outcome) {

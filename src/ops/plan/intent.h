@@ -19,7 +19,9 @@ enum class Action {
   kSignal,
   kWithdraw,
   kRemove,
-  kPause
+  kPause,
+  kDrain,
+  kUndrain
 };
 std::string_view actionName(Action action);  // "start"
 
@@ -46,6 +48,9 @@ struct Intent {
   // If set, it ends once so many instances have the new spec, and leaves the rollout open.
   std::optional<size_t> canary_only{};
   std::optional<StartBounds> scale_out{};  // see PlanInput
+  bool only_adds = false;                  // a move of further instances, for `scale`
+  std::optional<Scale> scale{};            // in effect after a deploy, or after those additions
+  std::map<int, Held> stay_stopped{};      // further instances of a service that is stopped
   ChangeMark change{};                     // known under the lock; without its digests
   bool is_undoable = true;                 // it changes something that a rollback does not keep
   SettingsMark settings{};                 // for the commit of a deploy
@@ -77,8 +82,10 @@ struct Planned {
   // Whether it records its target before it acts. Also without a plan, the commit of new values or
   // of several services takes more than one write.
   bool opensRollout() const;
-  // A move ends only the mark of another move.
+  // A move ends only the mark of another move. Additions need none: if they are interrupted, the
+  // reconciler starts what is missing.
   bool leavesRolloutOpen() const {
+    if (intent.only_adds) return true;
     const OpenChange open = openChangeOf(snapshot.desired);
     return intent.isMove() && open.kind != OpenKind::kNone &&
            (open.record || open.version != intent.setting.version ||

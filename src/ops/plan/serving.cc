@@ -17,11 +17,18 @@ Serving servingBehind(const Endpoint& endpoint, const protocol::InstanceStatus* 
 
 const char* troubleOfReplica(const Snapshot& snapshot, const Placed& placed) {
   if (snapshot.desired.held.contains(placed.instance.index)) return "is stopped";
+  if (isDrained(snapshot.published, placed.instance.index)) return "is drained";
   if (!snapshot.hosts.contains(placed.host)) return "is unreachable or withdrawn";
   const protocol::InstanceStatus* status = snapshot.current(placed.host, placed.instance.index);
   if (status == nullptr) return "does not run";
   if (status->state != protocol::InstanceState::kReady) return "is not ready";
   return status->hasLapsed() ? "fails its readiness check" : "is withdrawn";
+}
+
+const Endpoint* findEndpoint(const std::vector<Endpoint>& published, int index) {
+  const auto found = std::ranges::lower_bound(
+      published, index, {}, [](const Endpoint& one) { return one.instance.index; });
+  return found != published.end() && found->instance.index == index ? &*found : nullptr;
 }
 
 }  // namespace
@@ -34,11 +41,14 @@ Serving servingOf(const Endpoint* endpoint, const std::vector<protocol::Instance
 
 bool serves(const protocol::InstanceStatus& status, std::string_view host,
             const std::vector<Endpoint>& published) {
-  const auto endpoint = std::ranges::lower_bound(
-      published, status.index, {}, [](const Endpoint& one) { return one.instance.index; });
-  return endpoint != published.end() && endpoint->host.str() == host &&
-         isGenerationOf(*endpoint, status) &&
+  const Endpoint* endpoint = findEndpoint(published, status.index);
+  return endpoint != nullptr && endpoint->host.str() == host && isGenerationOf(*endpoint, status) &&
          servingBehind(*endpoint, &status) == Serving::kServing;
+}
+
+bool isDrained(const std::vector<Endpoint>& published, int index) {
+  const Endpoint* endpoint = findEndpoint(published, index);
+  return endpoint != nullptr && endpoint->state == EndpointState::kDraining;
 }
 
 bool Replica::isReady() const {
@@ -73,9 +83,11 @@ size_t countServing(const Snapshot& snapshot, const std::vector<InstanceId>& exc
 }
 
 size_t countWanted(const Snapshot& snapshot) {
-  return static_cast<size_t>(std::ranges::count_if(
-      snapshot.desired.placement,
-      [&](const auto& one) { return !snapshot.desired.held.contains(one.first); }));
+  return static_cast<size_t>(
+      std::ranges::count_if(snapshot.desired.placement, [&](const auto& one) {
+        return !snapshot.desired.held.contains(one.first) &&
+               !isDrained(snapshot.published, one.first);
+      }));
 }
 
 std::string whyNotServing(const Snapshot& snapshot, const Placed& placed) {

@@ -28,6 +28,9 @@ Serving servingOf(const Endpoint* endpoint, const std::vector<protocol::Instance
 bool serves(const protocol::InstanceStatus& status, std::string_view host,
             const std::vector<Endpoint>& published);
 
+// Whether an operator has taken the instance out of traffic. `published` is sorted by index.
+bool isDrained(const std::vector<Endpoint>& published, int index);
+
 // An endpoint, and what its host says about it. The pointers lead into the snapshot.
 struct Replica {
   const Endpoint* endpoint = nullptr;
@@ -45,7 +48,7 @@ std::vector<Replica> replicasOf(const Snapshot& snapshot);
 std::set<InstanceId> findServing(const Snapshot& snapshot, Serving least = Serving::kServing);
 size_t countServing(const Snapshot& snapshot, const std::vector<InstanceId>& except = {},
                     Serving least = Serving::kServing);
-// The instances that are placed, and that no operator has stopped.
+// The instances that are placed, and that no operator has stopped or drained.
 size_t countWanted(const Snapshot& snapshot);
 
 // "api/2 on host3 fails its readiness check"

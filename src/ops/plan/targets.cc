@@ -42,6 +42,12 @@ bool isBehind(const Desired& desired, const HostName& host,
   return desired.targets.behind.contains(status.index) && !isCanary(desired, status.index);
 }
 
+bool awaitsFirstStart(const Desired& desired, int index) {
+  return desired.targets.behind.contains(index) && !desired.targets.failed.contains(index) &&
+         desired.placement.contains(index) &&
+         !desired.left_on.contains(desired.placement.at(index));
+}
+
 bool needsRenewal(const Desired& desired, const HostName& host,
                   const protocol::InstanceStatus* status) {
   if (desired.spec_digest.empty()) return false;

@@ -16,6 +16,8 @@ std::string stagedRevision(const Desired& desired);
 
 // Whether a rollout has passed over this generation.
 bool isBehind(const Desired& desired, const HostName& host, const protocol::InstanceStatus& status);
+// Whether `scale` has placed the instance, and not started it yet.
+bool awaitsFirstStart(const Desired& desired, int index);
 // Whether a start must make a new generation. `status` is the current one, and may be null.
 bool needsRenewal(const Desired& desired, const HostName& host,
                   const protocol::InstanceStatus* status);

@@ -16,6 +16,14 @@ constexpr Millis kReportWithin{1'000};  // after a check
 
 using Replicas = std::vector<Replica>;
 
+// A drained instance counts as stopped.
+Replicas replicasInTraffic(const Snapshot& snapshot) {
+  Replicas replicas = replicasOf(snapshot);
+  std::erase_if(replicas,
+                [](const Replica& one) { return one.endpoint->state == EndpointState::kDraining; });
+  return replicas;
+}
+
 bool isPublished(const Replica& one) { return one.endpoint->state == EndpointState::kReady; }
 bool hasLapsed(const Replica& one) { return one.isReady() && one.status->failsRepeatedCheck(); }
 bool hasTurn(const Replica& one, RestartTurn turn) {
@@ -86,7 +94,7 @@ void addTurns(const Snapshot& snapshot, const Replicas& replicas,
 }  // namespace
 
 std::map<int, WithdrawalVerdict> decideWithdrawals(const Snapshot& snapshot) {
-  const Replicas replicas = replicasOf(snapshot);
+  const Replicas replicas = replicasInTraffic(snapshot);
   std::map<int, WithdrawalVerdict> decided;
   addLapses(snapshot, replicas, decided);
   addTurns(snapshot, replicas, decided);
@@ -96,7 +104,7 @@ std::map<int, WithdrawalVerdict> decideWithdrawals(const Snapshot& snapshot) {
 // A shared cause may end just after the first instance has lapsed. That one then needs an interval
 // to show that it passes too.
 Millis pauseOfWithdrawals(const Snapshot& snapshot) {
-  const Replicas replicas = replicasOf(snapshot);
+  const Replicas replicas = replicasInTraffic(snapshot);
   const auto lapsed = std::ranges::find_if(replicas, hasLapsed);
   if (lapsed == replicas.end() || halfOf(snapshot, replicas, passesCheck)) return Millis(0);
   if (2 * countOf(replicas, hasLapsed) > countWanted(snapshot)) return kPauseAfterSharedLapse;

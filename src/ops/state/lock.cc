@@ -8,6 +8,7 @@
 #include "base/file.h"
 #include "base/stored_format.h"
 #include "base/text.h"
+#include "ops/state/history.h"
 #include "ops/state/lock_queue.h"
 #include "registry/membership.h"
 
@@ -28,8 +29,13 @@ Result<std::optional<LockState>> stateOf(const std::string& service,
                    std::move(lock.unrecorded)};
 }
 
+bool isForced(const std::optional<LockState>& lock, const LockRequest& request) {
+  return request.force ||
+         (lock && !request.takes_over.empty() && lock->holder.id == request.takes_over);
+}
+
 bool isFree(const std::optional<LockState>& lock, const LockRequest& request) {
-  return !lock || request.force || isLeftBehind(*lock, request.holder.identity);
+  return !lock || isForced(lock, request) || isLeftBehind(*lock, request.holder.identity);
 }
 
 // Whom a command waits for.
@@ -60,6 +66,18 @@ Result<std::optional<uint64_t>> tryTake(registry::Registers& registers, const st
   auto now = registers.read(lockKey(service));
   if (!now) return fail(reply.error());
   return now->value == value ? std::optional<uint64_t>(now->revision) : std::nullopt;
+}
+
+// For a lock that is free again. Its next holder has recorded the operation as interrupted.
+std::string whoTookOver(registry::Registers& registers, const ServiceName& service,
+                        const std::string& id) {
+  constexpr uint64_t kEntriesRead = 10;
+  const History history = readHistory(registers, service, kEntriesRead).value_or(History());
+  for (const HistoryEntry& entry : history.entries)
+    if (entry.change.id == id && !entry.recorded_by.empty())
+      return fmt::format("nobody holds it now; {} took over: {}", entry.recorded_by,
+                         entry.end.detail);
+  return "nobody holds it now";
 }
 
 }  // namespace
@@ -163,7 +181,7 @@ Result<std::unique_ptr<Lease>> Lease::acquire(registry::Registers& registers,
         const registry::RegisterValues values,
         registers.readAll({.keys = {lockKey(request.service), lockQueueKey(request.service)}}));
     const protocol::RegisterValue& current = values.at(lockKey(request.service));
-    CCTL_TRY(const auto ahead, request.queues && !request.force
+    CCTL_TRY(const auto ahead, request.queues && !request.force && request.takes_over.empty()
                                    ? queue.findAhead(values.at(lockQueueKey(request.service)))
                                    : std::vector<ChangeRecord>());
     auto state = stateOf(request.service, current);
@@ -183,10 +201,10 @@ Result<std::unique_ptr<Lease>> Lease::acquire(registry::Registers& registers,
       if (lock && holderIsGone(lock->holder.identity, request.holder.identity))
         lock->age = Millis(0);
       if (lock)
-        events.warning(
-            request.service,
-            fmt::format("took over the lock {} {}",
-                        request.force ? "of" : "that was left behind by", describeLock(*lock)));
+        events.warning(request.service,
+                       fmt::format("took over the lock {} {}",
+                                   isForced(lock, request) ? "of" : "that was left behind by",
+                                   describeLock(*lock)));
       return std::unique_ptr<Lease>(new Lease(
           registers, request, {*revision, fencingToken(*revision), now, std::move(left)}));
     }
@@ -237,7 +255,7 @@ Error Lease::lost() const {
   const auto lock = readLock(registers_, service_);
   std::string now;
   if (!lock) now = "who holds it now is not known: " + lock.error().message;
-  if (lock && !*lock) now = "nobody holds it now";
+  if (lock && !*lock) now = whoTookOver(registers_, ServiceName(service_), holder().id);
   if (lock && *lock) {
     const bool ours = (*lock)->holder.id == holder().id;
     now = ours ? "it could not be renewed in time" : "it is held now by " + describeLock(**lock);

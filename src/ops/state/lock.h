@@ -74,6 +74,7 @@ struct LockRequest {
   Runtime* runtime = &systemRuntime();
   std::function<Millis()> clock = [from = runtime] { return from->sinceBoot(); };
   bool queues = true;  // false: a repair or a failover, which takes the lock as soon as it is free
+  std::string takes_over{};  // as `force`, but only from the operation with this ID
 };
 
 // Renews itself on a thread of its own until it is destroyed, which releases it. One that is not

@@ -49,6 +49,10 @@ TargetSeals sealsOf(const Desired& desired) {
           desired.unfinished()};
 }
 
+std::string scaleSealOf(const Desired& desired) {
+  return fmt::format("{:.16} {}", desired.spec_digest, desired.placement.size());
+}
+
 Json encodeTaskRun(const std::optional<TaskRun>& run) {
   return run ? Json::parse(protocol::encodeFields(*run)) : Json();
 }
@@ -97,6 +101,7 @@ Desired desiredFrom(const Json& json) {
   desired.rolling_by = json.at("rolling_by");
   desired.targets = decodeTargets(json.value("targets", Json()), sealsOf(desired));
   desired.changes = decodeMarks(json.value("changes", Json()), sealsOf(desired));
+  desired.scale = decodeScale(json.value("scale", Json()), scaleSealOf(desired));
   return desired;
 }
 
@@ -214,6 +219,7 @@ JsonText encodeDesired(const Desired& desired) {
                         {"task_run", encodeTaskRun(desired.task_run)},
                         {"targets", encodeTargets(desired.targets, sealsOf(desired))},
                         {"changes", encodeMarks(desired.changes, sealsOf(desired))},
+                        {"scale", encodeScale(desired.scale, scaleSealOf(desired))},
                         {"rolling_to", desired.rolling_to},
                         {"rolling_by", desired.rolling_by}})};
 }

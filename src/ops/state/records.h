@@ -13,6 +13,7 @@
 #include "model/core/endpoint.h"
 #include "model/place/placement.h"
 #include "ops/state/change_marks.h"
+#include "ops/state/scale_record.h"
 #include "registry/register.h"
 
 namespace cctl::ops {
@@ -75,6 +76,7 @@ struct Desired {
   bool awaits_restore = false;  // a replica set that has started empty stays unpublished until then
   std::optional<TaskRun> task_run;
   std::string data_of;  // of the deployed manifest
+  std::optional<Scale> scale;  // see scaleFor()
 
   bool isRetired() const { return spec_digest.empty() && !version.empty(); }  // in part
   std::string unfinished() const;  // "2.0.0 by alice@ws1"; empty: there is none

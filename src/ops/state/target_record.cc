@@ -17,7 +17,8 @@ Json encodeTargets(const TargetRecord& record, const TargetSeals& seals) {
                     {"values", open->target.values},
                     {"application", open->application},
                     {"canaries", open->canaries},
-                    {"opaque", open->is_opaque}};
+                    {"opaque", open->is_opaque},
+                    {"moves_data", open->moves_data}};
   return json;
 }
 
@@ -31,7 +32,8 @@ TargetRecord decodeTargets(const Json& json, const TargetSeals& seals) {
     record.open = OpenRollout{{open.at("version"), open.at("spec"), open.at("values")},
                               open.at("application"),
                               open.at("canaries").get<std::set<int>>(),
-                              open.at("opaque")};
+                              open.at("opaque"),
+                              open.value("moves_data", false)};
   return record;
 }
 

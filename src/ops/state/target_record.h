@@ -25,6 +25,7 @@ struct OpenRollout {
   std::set<int> canaries{};   // stay at `target` until the rollout ends
   // Versions and specs do not show which instances it has changed, so only a command can end it.
   bool is_opaque = false;
+  bool moves_data = false;  // so `rollback --interrupt` leaves it alone
 };
 
 struct TargetRecord {

@@ -46,6 +46,7 @@ Answer startOperation(const Call& call, ActionRequest request) {
   if (request.idempotency_key.size() > kLongestIdempotencyKey)
     return fail(Code::kUsage, "the idempotency key is longer than {} bytes",
                 kLongestIdempotencyKey);
+  request.command.reader = std::make_shared<Principal>(call.principal);
   request.command.authorize = [&api = call.api, secret = call.secret,
                                demand = call.demand](const Inventory& inventory) -> Result<void> {
     const std::optional<Principal> principal = api.authenticator.find(secret);

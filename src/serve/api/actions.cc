@@ -14,13 +14,16 @@ struct ActionShape {
   std::string_view
       operands;  // the parameters that are no options; remoteOptionsOf() has the others
 };
-constexpr std::array<ActionShape, 12> kActionShapes = {{
+constexpr std::array<ActionShape, 15> kActionShapes = {{
     {ActionSubject::kService, "deploy", "version "},
     {ActionSubject::kService, "rollback", "version "},
     {ActionSubject::kService, "restart", "index "},
     {ActionSubject::kService, "start", "index "},
     {ActionSubject::kService, "stop", "index "},
     {ActionSubject::kService, "migrate", "index "},
+    {ActionSubject::kService, "scale", "count "},
+    {ActionSubject::kService, "drain", "index "},
+    {ActionSubject::kService, "undrain", "index "},
     {ActionSubject::kHost, "drain", ""},
     {ActionSubject::kHost, "undrain", ""},
     {ActionSubject::kFailover, "pause", "duration "},
@@ -50,6 +53,10 @@ Result<std::vector<std::string>> operandsOfAction(const std::string& name,
   if (parameters.has("version")) {
     CCTL_TRY(const Version version, parseVersion(parameters.text("version")));
     operands.push_back(version.str());
+  }
+  if (parameters.has("count")) {
+    CCTL_TRY(const int count, parameters.number("count", 0, 0, 1'000'000));
+    operands.push_back(std::to_string(count));
   }
   return operands;
 }
@@ -98,6 +105,9 @@ Result<CommandCall> commandForAction(ActionSubject subject, const std::string& n
   std::string known(shape.operands);
   for (const RemoteOption& option : accepted) known += fmt::format("{} ", option.key);
   CCTL_CHECK(parameters.refuseOthers(known + "dry_run lock_wait idempotency_key wait"));
+  // Without an index, the command would take the service's name for a host's.
+  if (subject == ActionSubject::kService && action.ends_with("drain") && !parameters.has("index"))
+    return fail(Code::kUsage, "{} needs the parameter index", action);
   if (is_switch) {
     CCTL_TRY(command.operands, operandsOfSwitch(subject, action, parameters));
   } else {

@@ -317,15 +317,16 @@ paths:
     post:
       summary: Change a service
       description: >-
-        Needs the role operate, or except for migrate, deploy.
+        Needs the role operate. The role deploy suffices for deploy, rollback, restart, start and stop.
         Each key of the body can be a query parameter instead. deploy needs `version`, unless
         the service has no release, and takes `force`, `canary_only`, `run_hooks`, `version_only`, `without_data`,
-        `accept_links` and `no_rollback`. rollback takes `version` or `change`, and `no_rollback`.
-        restart, start and stop take `index` and `host`. migrate takes `index`, `from`, `to`, `without_data` and `accept_links`. All take
+        `accept_links` and `no_rollback`. rollback takes `version` or `change`, `interrupt` and `no_rollback`.
+        restart, start and stop take `index` and `host`. migrate takes `index`, `from`, `to`, `without_data` and `accept_links`.
+        scale needs `count` or `reset`, and takes `without_data`. drain and undrain need `index`. All but undrain take
         `skip_unreachable`, and all but start take `allow_degraded`.
       parameters:
         - $ref: "#/components/parameters/name"
-        - {name: action, in: path, required: true, schema: {enum: [deploy, rollback, restart, start, stop, migrate]}}
+        - {name: action, in: path, required: true, schema: {enum: [deploy, rollback, restart, start, stop, migrate, scale, drain, undrain]}}
         - $ref: "#/components/parameters/idempotencyKey"
         - $ref: "#/components/parameters/wait"
       requestBody: {$ref: "#/components/requestBodies/Action"}
@@ -462,6 +463,9 @@ components:
               canary_only: {type: boolean}
               run_hooks: {type: boolean}
               change: {type: string, description: The ID of the change to undo}
+              interrupt: {type: boolean}
+              count: {type: integer}
+              reset: {type: boolean}
               version_only: {type: boolean}
               force: {type: boolean}
               no_rollback: {type: boolean}

@@ -17,7 +17,14 @@ constexpr int kRemoteCommandFormat = 1;
 constexpr size_t kLongestRemoteCommand = 4'000;
 constexpr size_t kLongestCiJob = 500;
 
-enum class OperandShape { kTarget, kTargets, kServiceAndVersion, kHost };
+enum class OperandShape {
+  kTarget,
+  kTargets,
+  kServiceAndVersion,
+  kServiceAndCount,
+  kSignalAndTargets,
+  kHostOrInstance
+};
 
 struct RemoteShape {
   std::string_view name;
@@ -27,15 +34,23 @@ struct RemoteShape {
 };
 
 // remoteOptionsOf() has their options.
-constexpr std::array<RemoteShape, 9> kRemoteShapes = {{
+constexpr std::array<RemoteShape, 17> kRemoteShapes = {{
     {"deploy", true, OperandShape::kServiceAndVersion},
     {"rollback", true, OperandShape::kServiceAndVersion},
+    {"scale", true, OperandShape::kServiceAndCount, true},
+    {"start", true, OperandShape::kTargets},
+    {"stop", true, OperandShape::kTargets},
     {"restart", true, OperandShape::kTargets},
+    {"signal", true, OperandShape::kSignalAndTargets},
     {"migrate", true, OperandShape::kTarget, true},
-    {"drain", true, OperandShape::kHost, true},
+    {"drain", true, OperandShape::kHostOrInstance, true},
+    {"undrain", true, OperandShape::kHostOrInstance, true},
     {"data backup", true, OperandShape::kTarget},
     {"status", false, OperandShape::kTarget},
+    {"top", false, OperandShape::kTarget},
     {"logs", false, OperandShape::kTarget},
+    {"events", false, OperandShape::kTarget},
+    {"resolve", false, OperandShape::kTarget},
     {"history", false, OperandShape::kTarget},
 }};
 
@@ -63,10 +78,14 @@ Result<std::vector<Target>> targetsOfOperands(const RemoteShape& shape,
     CCTL_CHECK(parseVersion(operands.back()));
     operands.pop_back();
   }
-  if (shape.operands != OperandShape::kTargets && operands.size() > 1)
+  if (shape.operands == OperandShape::kServiceAndCount && operands.size() == 2) operands.pop_back();
+  if (shape.operands == OperandShape::kSignalAndTargets && !operands.empty())
+    operands.erase(operands.begin());
+  else if (shape.operands != OperandShape::kTargets && operands.size() > 1)
     return fail(Code::kUsage, "{} has too many arguments", shape.name);
+  if (shape.operands == OperandShape::kHostOrInstance)
+    std::erase_if(operands, [](const auto& one) { return one.find('/') == std::string::npos; });
   std::vector<Target> targets;
-  if (shape.operands == OperandShape::kHost) return targets;
   for (const std::string& operand : operands) {
     CCTL_TRY(targets.emplace_back(), parseTarget(operand));
   }
@@ -92,6 +111,13 @@ Json remoteCommandJson(const RemoteCommand& command) {
 }
 
 }  // namespace
+
+std::vector<std::string_view> remoteCommandNames() {
+  std::vector<std::string_view> names;
+  names.reserve(kRemoteShapes.size());
+  for (const RemoteShape& shape : kRemoteShapes) names.push_back(shape.name);
+  return names;
+}
 
 bool runsThroughMaster(const std::vector<std::string>& words) {
   return findRemoteShape(words) != nullptr;

@@ -14,9 +14,10 @@ struct RemoteCommand {
 struct CommandReach {
   bool changes = false;  // or would, without --dry-run
   std::vector<Target> targets{};
-  bool moves = false;  // that changes hosts too, so no token that is limited to services may do it
+  bool moves = false;  // it places instances or takes them out, which no deploy token may do
 };
 
+std::vector<std::string_view> remoteCommandNames();
 bool runsThroughMaster(const std::vector<std::string>& words);
 // kUsage for a command, option or operand that is not on the list.
 [[nodiscard]] Result<CommandReach> checkRemoteCommand(const CommandCall& call);

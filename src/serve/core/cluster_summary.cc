@@ -121,6 +121,10 @@ const protocol::BackupStatus* ServiceSummary::backupOf(const InstanceRow& row) c
   return row.status != nullptr && row.status->backup ? &*row.status->backup : nullptr;
 }
 
+bool ServiceSummary::isTakenOut(int index) const {
+  return view->desired.held.contains(index) || ops::isDrained(view->endpoints.endpoints, index);
+}
+
 bool InstanceRow::keepsCrashing(WallTime now) const {
   constexpr int kRepeated = 3;
   if (status == nullptr || !status->crashes || status->crashes->count < kRepeated) return false;
@@ -152,7 +156,7 @@ ClusterSummary summarize(std::shared_ptr<const ClusterSnapshot> snapshot, WallTi
     findPlacedInstances(*snapshot, service);
     for (const InstanceRow& row : service.instances) {
       service.is_job |= row.status != nullptr && row.status->job;
-      if (service.isStoppedByOperator(row.index)) continue;
+      if (service.isTakenOut(row.index)) continue;
       ++service.desired;
       if (row.condition == Condition::kReady) ++service.ready;
       if (row.serves) ++service.serving;

@@ -65,7 +65,7 @@ struct ServiceSummary {
   std::vector<InstanceRow> rows;      // by index, host and generation; includes orphans
   // One row per placed instance, by index: a ready generation if there is one.
   std::vector<InstanceRow> instances;
-  int desired = 0;  // placed, and not stopped by an operator
+  int desired = 0;  // placed, and not stopped or drained by an operator
   int ready = 0;    // of the desired ones
   int serving = 0;  // the same
   bool is_job = false;
@@ -75,7 +75,7 @@ struct ServiceSummary {
   bool hasPrimary() const { return replica_set && replica_set->primaries.size() == 1; }
   // May be null. That of a replica set stands at its primary.
   const protocol::BackupStatus* backupOf(const InstanceRow& row) const;
-  bool isStoppedByOperator(int index) const { return view->desired.held.contains(index); }
+  bool isTakenOut(int index) const;  // an operator has stopped or drained it
 };
 
 struct ClusterSummary {

@@ -1,8 +1,10 @@
 #include "serve/core/crowding.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "model/place/relocation.h"
+#include "ops/plan/scaling.h"
 #include "serve/core/capacity.h"
 
 namespace cctl::serve {
@@ -18,6 +20,15 @@ Occupancy occupancyForAdvice(const ClusterSummary& summary) {
   for (const auto& [name, placement] : summary.placed_unobserved)
     for (const Placed& one : placement) occupancy.add(one);
   return occupancy;
+}
+
+PlaceInput inputOfMove(const ClusterSummary& summary, const Manifest& manifest,
+                       const Occupancy& occupancy) {
+  const ServiceView* view = summary.services.at(manifest.service).view;
+  return {.inventory = *summary.snapshot->inventory,
+          .manifest = manifest,
+          .occupancy = occupancy,
+          .scaled = view != nullptr ? ops::scaledCount(view->desired, manifest) : std::nullopt};
 }
 
 // Hosts that fail together, and that have all instances of a service.
@@ -49,13 +60,14 @@ std::optional<HostName> findRoom(const ClusterSummary& summary, const Manifest& 
                                  const Placed& placed, const Crowd& crowd) {
   const Inventory& inventory = *summary.snapshot->inventory;
   const Occupancy occupancy = occupancyForAdvice(summary);
-  const PlaceInput input{inventory, manifest, occupancy, crowd.hosts};
+  PlaceInput input = inputOfMove(summary, manifest, occupancy);
+  input.avoided = crowd.hosts;
   const Result<HostChoice> choice = findNewHost(input, placed);
   const Manifest* today = inventory.findService(manifest.service);
   if (!choice || today == nullptr) return std::nullopt;
   const HostName& host = choice->placed.host;
   if (!HostChooser(input, {}).hasRoom(host) ||
-      !checkNewHost({inventory, *today, occupancy}, placed, host))
+      !checkNewHost(inputOfMove(summary, *today, occupancy), placed, host))
     return std::nullopt;
   return host;
 }
@@ -66,7 +78,8 @@ bool hasOtherHost(const ClusterSummary& summary, const Placed& placed) {
   const Inventory& inventory = *summary.snapshot->inventory;
   const Manifest* manifest = inventory.findService(placed.instance.service);
   return manifest != nullptr &&
-         findNewHost({inventory, *manifest, occupancyForAdvice(summary)}, placed).has_value();
+         findNewHost(inputOfMove(summary, *manifest, occupancyForAdvice(summary)), placed)
+             .has_value();
 }
 
 ClusterProblems crowdingOf(const ClusterSummary& summary, const ServiceName& name) {
@@ -75,7 +88,7 @@ ClusterProblems crowdingOf(const ClusterSummary& summary, const ServiceName& nam
   const Manifest* manifest = cluster.manifestOf(name);
   if (manifest == nullptr || !manifest->failover || !manifest->place.count ||
       service.health != ServiceHealth::kHealthy || service.desired < 2 ||
-      !service.view->desired.held.empty())
+      std::cmp_less(service.desired, service.instances.size()))
     return {};
   const Placement placement = ops::placementOf(name, service.view->desired);
   for (const Crowd& crowd : crowdsOf(*cluster.inventory, *manifest, placement))

@@ -10,6 +10,7 @@
 #include "ops/ingress/route_errors.h"
 #include "ops/masters/bundle_loading.h"
 #include "ops/plan/storage_warnings.h"
+#include "ops/plan/targets.h"
 #include "ops/state/task_run.h"
 #include "serve/core/crowding.h"
 #include "serve/core/replica_sets.h"
@@ -89,8 +90,7 @@ class ServiceProblems {
 
   ClusterProblems find() {
     for (const InstanceRow& row : service_.instances)
-      if (row.condition != Condition::kUnknown && !service_.isStoppedByOperator(row.index))
-        addInstance(row);
+      if (row.condition != Condition::kUnknown && !service_.isTakenOut(row.index)) addInstance(row);
     if (service_.health == ServiceHealth::kDown && service_.ready == 0 && !desired().isRetired())
       addOutage();
     appendTo(found_, replicaSetProblemsOf(summary_, name_));
@@ -168,7 +168,7 @@ class ServiceProblems {
 
   bool areAllCrashing() const {
     return std::ranges::all_of(service_.instances, [&](const InstanceRow& row) {
-      return service_.isStoppedByOperator(row.index) || row.keepsCrashing(summary_.now);
+      return service_.isTakenOut(row.index) || row.keepsCrashing(summary_.now);
     });
   }
 
@@ -209,7 +209,8 @@ class ServiceProblems {
     const protocol::InstanceStatus* status = row.status;
     const std::string trouble =
         stateTrouble(row, (ops::isOpen(desired()) && open_.kind != ops::OpenKind::kCanary) ||
-                              open_.moves.contains(row.index));
+                              open_.moves.contains(row.index) ||
+                              (status == nullptr && ops::awaitsFirstStart(desired(), row.index)));
     if (status != nullptr && status->awaits_data) {
       add(ProblemKind::kData, status->note + "; it starts when its volume is back", status->since,
           ops::forAbsentData(facts(), row.index));
@@ -341,7 +342,7 @@ class ServiceProblems {
   // If it has one cause, the problem of that host or instance stands for it.
   void addOutage() {
     const bool has_own_cause = std::ranges::any_of(service_.instances, [&](const auto& row) {
-      return row.condition != Condition::kUnknown && !service_.isStoppedByOperator(row.index);
+      return row.condition != Condition::kUnknown && !service_.isTakenOut(row.index);
     });
     const bool awaits_hosts = std::ranges::any_of(service_.instances, [&](const auto& row) {
       return summary_.snapshot->stateOf(row.host) == HostState::kConnecting;

@@ -31,6 +31,7 @@
 #include "shim/control/run_requests.h"
 #include "shim/control/secret_requests.h"
 #include "shim/control/streams.h"
+#include "shim/discovery/view_text.h"
 #include "shim/install/host_address.h"
 #include "shim/install/identity.h"
 #include "shim/install/install.h"
@@ -79,6 +80,9 @@ Ops::Ops(Host& host, Supervisor& supervisor, Acceptor& acceptor, Names& names, S
       workers_(host.loop),
       restores_(host, supervisor) {
   host.blocked = std::bind_front(&ReachWatch::blocked, &reach_);
+  host.registered_endpoints = [&names](const std::string& service) {
+    return parseShownEndpoints(std::string(names.registeredList(service)));
+  };
   host.endpoints_for_turns = std::bind_front(&MonitorRequests::endpointsForTurns, &monitor_);
   host.state.onTouch([this] { onStateChange(); });
   add(&Ops::hello);

@@ -43,6 +43,7 @@ class Ops {
   ~Ops() {
     host_.state.onTouch({});
     host_.blocked = {};
+    host_.registered_endpoints = {};
     host_.endpoints_for_turns = {};
   }
 

@@ -17,15 +17,21 @@ bool isNearLimit(const protocol::GenerationSpec& spec, uint64_t resident) {
 
 }  // namespace
 
+const Endpoint* findOwnEndpoint(const protocol::GenerationSpec& spec, const std::string& host,
+                                const std::vector<Endpoint>& endpoints) {
+  const auto own = std::ranges::find_if(endpoints, [&](const Endpoint& one) {
+    return one.instance.index == spec.index && one.host.str() == host &&
+           std::map<std::string, int>(one.ports.begin(), one.ports.end()) == spec.ports;
+  });
+  return own == endpoints.end() ? nullptr : &*own;
+}
+
 bool DueRestart::mustRestart(const protocol::GenerationSpec& spec, const std::string& host,
                              const TurnSituation& situation) {
   if (situation.is_host_short_of_memory || isNearLimit(spec, situation.resident)) return true;
   const std::vector<Endpoint>& all = situation.endpoints;
-  const auto own = std::ranges::find_if(all, [&](const Endpoint& one) {
-    return one.instance.index == spec.index && one.host.str() == host &&
-           std::map<std::string, int>(one.ports.begin(), one.ports.end()) == spec.ports;
-  });
-  if (!granted_at_ && (own == all.end() || all.size() < 2)) return true;
+  const Endpoint* own = findOwnEndpoint(spec, host, all);
+  if (!granted_at_ && (own == nullptr || all.size() < 2)) return true;
   if (!granted_at_ && own->state != EndpointState::kReady) granted_at_ = situation.now;
   // The clients of a stateful instance have nowhere else to go.
   if (granted_at_) return spec.stateful || situation.now >= *granted_at_ + kClientsLeaveWithin;

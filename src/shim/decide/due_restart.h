@@ -27,6 +27,10 @@ struct TurnSituation {
   SteadyTime now{};
 };
 
+// Null if this generation is not published.
+const Endpoint* findOwnEndpoint(const protocol::GenerationSpec& spec, const std::string& host,
+                                const std::vector<Endpoint>& endpoints);
+
 class DueRestart {
  public:
   static constexpr Millis kPatience{300'000};

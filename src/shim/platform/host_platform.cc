@@ -21,6 +21,13 @@ TurnSituation turnSituationOn(const Host& host, const std::string& service) {
           .is_host_short_of_memory = figures.memory_available < figures.memory_total / 10};
 }
 
+bool isDrainedOn(const Host& host, const protocol::GenerationSpec& spec) {
+  if (!host.registered_endpoints) return false;
+  const std::vector<Endpoint> all = host.registered_endpoints(spec.service);
+  const Endpoint* own = findOwnEndpoint(spec, host.identity.host, all);
+  return own != nullptr && own->state == EndpointState::kDraining;
+}
+
 }  // namespace
 
 HostPlatform::HostPlatform(Host& host)
@@ -50,7 +57,8 @@ HostPlatform::HostPlatform(Host& host)
       .layer_databases = [&host](const auto& spec) { return host.layer_databases(spec); },
       .root = host.root,
       .turn_situation = std::bind_front(turnSituationOn, std::cref(host)),
-      .starts_at_once = startsAtOnce(hostFigures(host.root).cpus)});
+      .starts_at_once = startsAtOnce(hostFigures(host.root).cpus),
+      .is_drained = std::bind_front(isDrainedOn, std::cref(host))});
   for (const InstanceRecord& instance : host.state.data().instances)
     host.storage.follow(instance.ref);
 }

@@ -141,7 +141,7 @@ void Health::checkLiveness() {
   auto target = targetOf(spec_.live->probe);
   if (!target) return sink_(on::Note{protocol::EventKind::kUnhealthy, target.error().message});
   const auto on_change = [this](bool healthy, const std::string& answer) {
-    healthy ? sink_(on::Healthy{answer}) : sink_(on::Unhealthy{answer});
+    healthy ? sink_(on::Healthy{answer}) : failLiveness(answer);
   };
   if (isUnset(spec_, kLivenessKey)) {
     const auto read_queue = [this, port = target->port] {
@@ -155,6 +155,12 @@ void Health::checkLiveness() {
   target->attempt_timeout = spec_.live->timeout;
   liveness_ = std::make_unique<LivenessProbe>(
       platform_.loop, std::move(*target), spec_.live->interval, spec_.live->failures, on_change);
+}
+
+// A drained instance may be paused in a debugger. Its check starts over, and so counts again once
+// the drain has ended.
+void Health::failLiveness(const std::string& answer) {
+  isDrained() ? checkLiveness() : sink_(on::Unhealthy{answer});
 }
 
 void Health::checkMember() {
@@ -173,6 +179,10 @@ void Health::checkMemory() {
 }
 
 void Health::awaitTurn(uint64_t bytes) {
+  if (isDrained()) {
+    if (std::exchange(due_restart_, std::nullopt)) report("");
+    return checkMemory();
+  }
   TurnSituation situation =
       platform_.turn_situation ? platform_.turn_situation(spec_.service) : TurnSituation();
   situation.resident = bytes;
@@ -196,7 +206,7 @@ void Health::armWatchdog(int parts) {
   const Millis limit = spec_.live->interval * spec_.live->failures;
   watchdog_ = platform_.loop.after(limit / kWatchdogParts + Millis(1), [this, limit, parts] {
     if (parts > 1) return armWatchdog(parts - 1);
-    sink_(on::Unhealthy{"no WATCHDOG=1 within " + humanDuration(limit)});
+    failLiveness("no WATCHDOG=1 within " + humanDuration(limit));
   });
 }
 

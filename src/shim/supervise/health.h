@@ -45,6 +45,8 @@ class Health {
   void repeatReadiness();
   void answerRechecks(const protocol::RecheckReply& reply);
   void checkLiveness();
+  void failLiveness(const std::string& answer);
+  bool isDrained() const { return platform_.is_drained && platform_.is_drained(spec_); }
   void checkMemory();
   void awaitTurn(uint64_t bytes);
   void report(const std::string& news);

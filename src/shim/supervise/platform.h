@@ -136,6 +136,8 @@ struct Platform {
   // The endpoints and the host's memory, for a restart that is due. Unset: it waits for no turn.
   std::function<TurnSituation(const std::string& service)> turn_situation{};
   size_t starts_at_once = 1;  // see decide/start_turns.h
+  // Whether an operator has taken this generation out of traffic.
+  std::function<bool(const protocol::GenerationSpec&)> is_drained{};
 };
 
 }  // namespace cctl::shim

@@ -1,0 +1,229 @@
+#include "ops/commands/scale.h"
+
+#include <algorithm>
+
+#include "model/config/master_service.h"
+#include "model/place/rules.h"
+#include "model/reference/key_versions.h"
+#include "ops/change/finish.h"
+#include "ops/core/contacts.h"
+#include "ops/core/observe.h"
+#include "ops/engine/deployed.h"
+#include "ops/engine/executor.h"
+#include "ops/engine/host_sizes.h"
+#include "ops/engine/predictions.h"
+#include "ops/engine/reconcile.h"
+#include "ops/plan/ownership.h"
+#include "ops/plan/remedies.h"
+#include "ops/plan/scaling.h"
+#include "ops/plan/targets.h"
+
+namespace cctl::ops {
+namespace {
+
+constexpr char kScaleAction[] = "scale";
+
+// A request that the deployed service allows.
+struct Resizing {
+  Desired desired;
+  RunSetting deployed;
+  std::optional<Scale> scale;  // nullopt: the count is the manifest's
+  ScaleOutcome outcome;        // has the counts
+
+  const Manifest& manifest() const { return *deployed.manifest; }
+  const ServiceName& service() const { return manifest().service; }
+};
+
+// It waits for a running rollout, and recovers from an interrupted move.
+Result<Desired> readAtRest(Operation& operation, const ScaleRequest& request) {
+  const ServiceName& service = request.service;
+  CCTL_TRY(Desired desired, readDesired(operation.registers, service));
+  if (!areTargetsKnown(desired) && request.dry_run)
+    CCTL_CHECK(checkUnlocked(operation, {service}, request.lock_wait));
+  if (!areTargetsKnown(desired) && !request.dry_run) {
+    CCTL_CHECK(
+        lockAndReconcile(operation, service, recoveryPolicy(kScaleAction, request.lock_wait)));
+    CCTL_TRY(desired, readDesired(operation.registers, service));
+  }
+  if (!areTargetsKnown(desired))
+    return fail(Code::kRefused, "{}: nothing was changed: {}", service,
+                withRemedies(openChangeText(desired),
+                             forOpenChange({.service = service,
+                                            .desired = desired,
+                                            .inventory = &operation.inventory()})));
+  if (desired.spec_digest.empty())
+    return fail(Code::kUsage, "{} is not deployed; deploy it with '{}'", service,
+                deployCommandFor(operation.inventory(), service));
+  return desired;
+}
+
+Result<Resizing> resolveResizing(Operation& operation, const ScaleRequest& request) {
+  const ServiceName& service = request.service;
+  CCTL_TRY(Desired desired, readAtRest(operation, request));
+  CCTL_TRY(RunSetting deployed, deployedSetting(operation, service, deployedTarget(desired)));
+  const Manifest& manifest = *deployed.manifest;
+  ScaleOutcome outcome;
+  outcome.before = static_cast<int>(desired.placement.size());
+  outcome.base = manifest.place.count.value_or(outcome.before);
+  outcome.count = request.count.value_or(outcome.base);
+  if (const std::string why = whyNotScalable(*deployed.inventory, manifest, outcome.count);
+      !why.empty())
+    return fail(Code::kRefused,
+                "{0} cannot be scaled to {1}, because {2}; edit its manifest, and run 'clusterctl "
+                "apply {0}'",
+                service, outcome.count, why);
+  std::optional<Scale> scale;
+  if (outcome.count != outcome.base) {
+    scale = {outcome.count, outcome.base, operation.identity.text()};
+    CCTL_TRY(const Desired masters, readDesired(operation.registers, ServiceName(kMasterService)));
+    CCTL_CHECK(checkMastersAccept(masters.version, {{service.str(), kScaleAction, "0.10.0"}}));
+  }
+  return Resizing{std::move(desired), std::move(deployed), std::move(scale), std::move(outcome)};
+}
+
+// Under the lock.
+Result<void> checkAsResolved(const Desired& resolved, const Snapshot& now) {
+  const auto inputs = [](const Desired& of) {
+    return std::tuple(of.placement, deployedTarget(of), areTargetsKnown(of));
+  };
+  if (inputs(now.desired) == inputs(resolved)) return {};
+  return fail(Code::kStalePlan,
+              "{}: nothing was changed: another command has changed it meanwhile; run the same "
+              "command again",
+              now.service);
+}
+
+Result<Placement> placeAdded(Operation& operation, const Resizing& resizing) {
+  const Inventory& inventory = *resizing.deployed.inventory;
+  const Placement before = placementOf(resizing.service(), resizing.desired);
+  CCTL_TRY(const AllDesired all, readAllDesired(operation.registers));
+  CCTL_TRY(Occupancy occupancy, occupancyForMoves(operation, all, &resizing.manifest()));
+  CCTL_CHECK(markUnreachable(operation, occupancy));
+  Result<Placing> placing;
+  chooseBySize(operation, inventory, resizing.manifest(), occupancy, [&] {
+    placing = placeAll({.inventory = inventory,
+                        .manifest = resizing.manifest(),
+                        .occupancy = occupancy,
+                        .scaled = resizing.outcome.count},
+                       before);
+    return placing ? placing->chosenHosts() : std::vector<HostName>();
+  });
+  if (!placing) return fail(Code::kRefused, "nothing was changed: {}", placing.error().message);
+  for (const HostChoice& choice : placing->choices) reportChoice(operation, choice);
+  Placement added = instancesNotIn(placing->placement, before);
+  // An instance whose host has left the place keeps its index, which may lie above a gap.
+  added.resize(static_cast<size_t>(resizing.outcome.count - resizing.outcome.before));
+  return added;
+}
+
+Result<ScaleOutcome> grow(Operation& operation, const ScaleRequest& request,
+                          const Resizing& resizing) {
+  ScaleOutcome outcome = resizing.outcome;
+  CCTL_TRY(outcome.added, placeAdded(operation, resizing));
+  ServiceMoves additions(request.service, resizing.desired);
+  additions.target = deployedTarget(resizing.desired);
+  for (const auto& [id, host] : outcome.added) additions.moves.push_back({id, host, host});
+  CCTL_TRY(WantedService wanted, resolveMoves(operation, {request, kScaleAction}, additions));
+  wanted.only_adds = true;
+  wanted.scale = resizing.scale;
+  wanted.approve = [&](const Planned& now) {
+    return checkAsResolved(resizing.desired, now.snapshot);
+  };
+  CCTL_TRY(const DeployOutcomes done, rollOut(operation, withMoves(std::move(wanted), additions)));
+  static_cast<ChangeOutcome&>(outcome) = done.front();
+  outcome.held = done.front().plan.held;
+  return outcome;
+}
+
+// Its plan moves the clients off the surplus instances. Those on an unreachable host are removed
+// when it returns.
+Result<Planned> planShrinking(Operation& operation, const ScaleRequest& request,
+                              const Resizing& resizing) {
+  CCTL_TRY(Snapshot snapshot, observeService(operation, request.service));
+  CCTL_CHECK(checkAsResolved(resizing.desired, snapshot));
+  CCTL_TRY(const ServiceMap* clients, servicesAsDeployed(operation));
+  const Upgrade& upgrade = resizing.manifest().upgrade;
+  const int least = operation.allows_degraded ? 0 : std::max(upgrade.min_serving, 1);
+  Intent intent{.action = Action::kWithdraw,
+                .setting = resizing.deployed,
+                .limits = {.most_unreachable = kAnyNumber,
+                           .tolerates_stale_views = request.skip_unreachable,
+                           .budgeted = false}};
+  CCTL_TRY(intent.instances, chooseSurplus(snapshot, static_cast<size_t>(resizing.outcome.count),
+                                           static_cast<size_t>(least), *clients));
+  for (const auto& [id, host] : intent.instances) {
+    if (snapshot.hosts.contains(host)) continue;
+    intent.limits.skipped.push_back(host);
+    warnOfUnreachable(operation, host, fmt::format("{} is removed there when it returns", id));
+  }
+  Plan plan = planOf({WithdrawStep{instancesOf(intent.instances)},
+                      DrainStep{currentGenerations(intent.reachable()), upgrade.drain}});
+  return Planned{std::move(intent), std::move(snapshot), std::move(plan)};
+}
+
+// Once the count is recorded, the reconciler would finish the removal.
+Result<void> removeSurplus(Operation& operation, Lease& lease, const Resizing& resizing,
+                           const Planned& planned, ScaleOutcome& outcome) {
+  const Intent& intent = planned.intent;
+  const PlanOutcome withdrawn =
+      executeOrUndo({operation, lease, intent.setting, intent.limits}, planned.plan);
+  if (withdrawn.error) return fail(*withdrawn.error);
+  if (const auto recorded =
+          recordEdit(operation, resizing.service(), recordScale(resizing.scale, intent.instances));
+      !recorded)
+    return fail(Code::kPartial, "the registry was not updated: {}; run the same command again",
+                recorded.error().message);
+  Progress progress;
+  executeUndo({operation, lease, intent.setting, bestEffort()},
+              planOf({ForgetStep{currentGenerations(intent.reachable())}}), progress);
+  outcome.failures = progress.results.late_failures;
+  return {};
+}
+
+Result<ScaleOutcome> shrink(Operation& operation, const ScaleRequest& request,
+                            const Resizing& resizing) {
+  ScaleOutcome outcome = resizing.outcome;
+  if (request.dry_run) {
+    CCTL_CHECK(checkUnlocked(operation, {request.service}, request.lock_wait));
+    CCTL_TRY(const Planned planned, planShrinking(operation, request, resizing));
+    outcome.removed = planned.intent.instances;
+    CCTL_CHECK(predictDependents(operation, planned, outcome.dependants));
+    return outcome;
+  }
+  ChangeRequest wanted{kScaleAction, {request.service}, request.lock_wait, ""};
+  wanted.hosts = namesOf(
+      connectedOf(operation.fleet, hostsOf(placementOf(request.service, resizing.desired))));
+  const auto work = [&](Change& change) -> Result<ChangeEnd> {
+    change.dropSnapshot();
+    CCTL_TRY(const Planned planned, planShrinking(operation, request, resizing));
+    outcome.removed = planned.intent.instances;
+    if (const Result<void> removed =
+            removeSurplus(operation, change.lease(request.service), resizing, planned, outcome);
+        !removed)
+      outcome.error = removed.error();
+    return ChangeEnd::of(outcome.error);
+  };
+  CCTL_TRY(outcome.propagation, runChange(operation, wanted, work));
+  return outcome;
+}
+
+}  // namespace
+
+Result<ScaleOutcome> scale(Operation& operation, const ScaleRequest& request) {
+  constexpr int kMostAttempts = 3;
+  const Timer timer(operation.runtime());
+  CCTL_CHECK(operation.inventory().service(request.service.str()));
+  connectForChange(operation, {request.service}, Need::kPlaced);
+  // The hosts are chosen before the lock, so a command that held it may have made them stale.
+  for (int attempt = 1;; ++attempt) {
+    CCTL_TRY(const Resizing resizing, resolveResizing(operation, request));
+    const auto resize = resizing.outcome.count > resizing.outcome.before ? grow : shrink;
+    Result<ScaleOutcome> outcome = resize(operation, request, resizing);
+    if (outcome) outcome->took = timer.elapsed();
+    if (outcome || attempt == kMostAttempts ||
+        (outcome.error().code != Code::kStalePlan && outcome.error().code != Code::kConflict))
+      return outcome;
+  }
+}
+
+}  // namespace cctl::ops

@@ -1,0 +1,72 @@
+#include "ops/plan/instance_drain.h"
+
+#include <algorithm>
+
+#include "model/core/node_set.h"
+#include "model/core/primary.h"
+#include "ops/plan/availability.h"
+#include "ops/plan/remedies.h"
+
+namespace cctl::ops {
+
+Plan planInstanceDrain(const Snapshot& snapshot, const Placement& instances,
+                       const Placement& reachable, Millis wait) {
+  RecordStep record{instancesOf(instances)};
+  for (const InstanceId& id : record.items)
+    if (const Endpoint* published = snapshot.endpointOf(id.index)) {
+      Endpoint& entry = record.entries.emplace_back(*published);
+      entry.state = EndpointState::kDraining;
+      entry.silent = entry.degraded = false;
+    }
+  return planOf(
+      {record, DrainStep{.items = currentGenerations(reachable), .most = wait, .announces = true}});
+}
+
+Plan planInstanceUndrain(const Snapshot& snapshot, const Placement& instances) {
+  Placement drained = instances;
+  std::erase_if(drained, [&](const Placed& one) {
+    return !isDrained(snapshot.published, one.instance.index);
+  });
+  const std::vector<InstanceId> ids = instancesOf(drained);
+  return planOf({StartExistingStep{currentGenerations(drained)},
+                 ObserveStep{.items = ids, .rechecks = true}, PublishStep{ids}});
+}
+
+Result<void> checkMayDrain(const Snapshot& snapshot, const Manifest& manifest,
+                           const Placement& instances, const std::set<InstanceId>& serving,
+                           bool allows_degraded) {
+  const ServiceName& service = snapshot.service;
+  Dip dip{instancesOf(instances), serving};
+  const std::string names = foldNames(dip.stopped);
+  const auto refuse = [&](const std::string& why, const char* label) {
+    const Target first{service, dip.stopped.front().index};
+    return fail(Code::kRefused, "{}: {}", first,
+                withRemedies(why, {serviceStep(label, "stop", first)}));
+  };
+  if (manifest.isJob()) return refuse("a job gets no traffic", "Suspend its runs");
+  if (manifest.isReplicaSet() || !primaryProbeOf(snapshot.published).empty())
+    return refuse("its clients follow the primary", "Take it out");
+  for (const InstanceId& id : dip.stopped) {
+    if (snapshot.endpointOf(id.index) == nullptr)
+      return fail(Code::kRefused, "{} is {}, and gets no traffic", id,
+                  snapshot.desired.held.contains(id.index) ? "stopped" : "not published");
+    dip.left.erase(id);
+  }
+  const int least = manifest.upgrade.min_serving;
+  if (allows_degraded || dip.left.size() == serving.size() ||
+      dip.left.size() >= static_cast<size_t>(std::max(least, 1)))
+    return {};
+  return fail(Code::kRefused,
+              "{}: nothing was changed: draining {} would leave {} serving{}{}; add instances with "
+              "the command scale, or accept that with --allow-degraded",
+              service, names, servingText(dip),
+              least > 0 ? fmt::format(" (upgrade.min_serving is {})", least) : "",
+              missingPeersText(snapshot, dip));
+}
+
+std::vector<InstanceId> withoutDrained(const Snapshot& snapshot, std::vector<InstanceId> ids) {
+  std::erase_if(ids, [&](const InstanceId& id) { return isDrained(snapshot.published, id.index); });
+  return ids;
+}
+
+}  // namespace cctl::ops
