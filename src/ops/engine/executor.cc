@@ -329,7 +329,7 @@ void executeUndo(const Execution& run, const Plan& plan, Progress& progress) {
 
 void undo(const Execution& run, Progress& progress) {
   if (!progress.error || !progress.is_undoable || run.lease == nullptr) return;
-  if (!run.lease->regain()) {
+  if (!(progress.error->code == Code::kLocked ? run.lease->confirm() : run.lease->regain())) {
     progress.lock_lost = run.lease->lost();
     return;
   }

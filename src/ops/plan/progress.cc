@@ -61,8 +61,8 @@ Error errorAfterUndo(const Progress& progress, const Limits& limits) {
   const Error& cause = *progress.error;
   if (!progress.is_undoable) return cause;
   if (progress.lock_lost)
-    return {Code::kPartial, cause.cause == Cause::kLockLost
-                                ? cause.message
+    return {Code::kPartial, cause.code == Code::kLocked
+                                ? progress.lock_lost->message
                                 : cause.message + "; " + progress.lock_lost->message};
   if (std::string why = undoErrorsText(progress.results); !why.empty()) {
     if (const size_t at = why.find(cause.message); at != std::string::npos)

@@ -251,6 +251,8 @@ bool Lease::held() const {
 
 bool Lease::regain() { return held() || renew(); }
 
+bool Lease::confirm() { return renew() || held(); }
+
 Error Lease::lost() const {
   const auto lock = readLock(registers_, service_);
   std::string now;

@@ -98,6 +98,8 @@ class Lease {
   bool held() const;
   // The same after another try, when it could not be renewed in time: nobody may have taken it.
   bool regain();
+  // The same, but it asks the registry in any case. For a host's word that the lock was taken.
+  bool confirm();
   // Why it is not held, with whoever holds it now: one read of the registers.
   Error lost() const;
   // The operation that this one took the lock from because it was not heard of any more. It stands

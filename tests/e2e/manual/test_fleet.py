@@ -251,7 +251,8 @@ class FleetTest(SharedCluster):
         if directory := os.environ.get("SCREENSHOTS"):
             self.save_picture(Path(directory, "fleet.png"))
         for words in OPERATIONS:
-            self.operator.shell(f"clusterctl --yes {words}")
+            self.operator.shell(f"clusterctl --yes {words}", check=77 if "--interrupt" in words else 0)  # no rollout runs
+        self.operator.shell("clusterctl undrain quotes/1 && clusterctl scale quotes --reset")
         self.assertEqual(self.versions(), ["1.0.0"] * 3)
         self.await_clients()
         self.assertNotIn("master.key", self.operator.shell("git ls-files").stdout)

@@ -12,6 +12,7 @@ add_test(NAME cluster_images COMMAND cluster_sim images run --seed 301 --schedul
 add_test(NAME cluster_backups COMMAND cluster_sim backups run --seed 401 --schedules 30)
 add_test(NAME cluster_replica_set COMMAND cluster_sim replica-set run --seed 501 --schedules 30)
 add_test(NAME cluster_health COMMAND cluster_sim health run --seed 601 --schedules $<IF:$<CONFIG:Release>,30,2>)
+add_test(NAME cluster_incidents COMMAND cluster_sim incidents run --seed 701 --schedules $<IF:$<CONFIG:Release>,30,2>)
 add_test(NAME cluster_health_rules COMMAND cluster_sim health-rules)
 string(REPEAT "$ restart db$<SEMICOLON> wait 9000$<SEMICOLON> " 20 LONG_HISTORY)
 string(JOIN "$<SEMICOLON> wait 30000$<SEMICOLON> " UNDONE_MIGRATION
@@ -21,5 +22,5 @@ add_test(NAME cluster_regressions COMMAND cluster_sim regressions)
 add_test(NAME cluster_remedies COMMAND cluster_sim backups remedies)
 add_test(NAME cluster_mutants COMMAND cluster_sim mutants)
 set_tests_properties(cluster_schedules cluster_images cluster_backups cluster_regressions cluster_mutants cluster_remedies
-                     cluster_replica_set cluster_undone_migration cluster_health cluster_health_rules
+                     cluster_replica_set cluster_undone_migration cluster_health cluster_health_rules cluster_incidents
                      PROPERTIES LABELS unit TIMEOUT 900)

@@ -125,6 +125,11 @@ bool& webHasHealthRules() {
   return has_rules;
 }
 
+bool& schedulesHaveIncidents() {
+  static bool has_incidents = false;
+  return has_incidents;
+}
+
 void Checkout::edit(const std::string& subject) {
   if (subject == "secret")
     secret = (secret + 1) % kValuesOfEach;

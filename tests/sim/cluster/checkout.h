@@ -36,5 +36,7 @@ bool& databaseHasBackups();
 bool& clusterHasReplicaSet();
 // Whether `web` repeats its readiness check, restarts for its memory, and has no `observe`.
 bool& webHasHealthRules();
+// Whether the operators also scale `web`, drain its instances and interrupt its rollouts.
+bool& schedulesHaveIncidents();
 
 }  // namespace cctl::opsim

@@ -63,7 +63,17 @@ std::optional<Command> CommandLine::command(const Inventory* checkout) const {
       for (const auto& [service, version] : set_versions)
         request.versions[ServiceName(service)] = Version(version);
     });
-  if (name == "rollback") return rollback(word(1), "", common, has("--change") ? word(2) : "");
+  const auto going_back = [common, interrupts = has("--interrupt")](ops::DeployRequest& request) {
+    common(request);
+    request.interrupts = interrupts;
+  };
+  if (name == "rollback") return rollback(word(1), "", going_back, has("--change") ? word(2) : "");
+  if (name == "scale")
+    return scale(word(1), has("--reset") ? std::nullopt : std::optional(std::stoi(word(2))),
+                 common);
+  for (const ops::Action action : {ops::Action::kDrain, ops::Action::kUndrain})
+    if (name == ops::actionName(action) && word(1).find('/') != std::string::npos)
+      return lifecycle(action, word(1), common);
   if (name == "migrate" && words.size() == 3 && !has("--from"))
     return migrate(word(1), word(2), common);
   if (name == "restore") return restoreData(word(1), word(2), common);

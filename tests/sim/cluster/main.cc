@@ -9,6 +9,7 @@
 //   cluster_sim backups ...     `run` or `play`, with backups of `db` and with restores
 //   cluster_sim replica-set ...       the same, with a service whose primary changes
 //   cluster_sim health ...      `run` or `play`, with lapses, leaks and `undrain --back`
+//   cluster_sim incidents ...   the same, with `scale`, drained instances and `--interrupt`
 //   cluster_sim health-rules    the fixed schedules of health_rules.cc
 //   cluster_sim backups remedies   the table of remedy_table.cc
 #include <fmt/format.h>
@@ -44,10 +45,11 @@ int runSchedules(const Options& options) {
     if (failed++ < options.at("--shrink"))
       std::cout << fmt::format("  cluster_sim {}{}play '{}'\n",
                                releasesAreImages() ? "images " : "",
-                               clusterHasReplicaSet() ? "replica-set "
-                               : databaseHasBackups() ? "backups "
-                               : webHasHealthRules()  ? "health "
-                                                      : "",
+                               clusterHasReplicaSet()     ? "replica-set "
+                               : databaseHasBackups()     ? "backups "
+                               : webHasHealthRules()      ? "health "
+                               : schedulesHaveIncidents() ? "incidents "
+                                                          : "",
                                fmt::join(shrink(schedule, found.front()), "; "));
     std::cout << std::flush;
   }
@@ -72,7 +74,8 @@ int simulateCluster(std::vector<std::string> words) {
   databaseHasBackups() = clusterHasReplicaSet() || (!words.empty() && words.front() == "backups");
   if (databaseHasBackups()) words.erase(words.begin());
   webHasHealthRules() = !words.empty() && words.front() == "health";
-  if (webHasHealthRules()) words.erase(words.begin());
+  schedulesHaveIncidents() = !words.empty() && words.front() == "incidents";
+  if (webHasHealthRules() || schedulesHaveIncidents()) words.erase(words.begin());
   const std::string mode = words.empty() ? "" : words.front();
   if (mode == "play" && words.size() == 2) return playEvents(words[1]);
   if (mode == "remedies") return runRemedyTable() == 0 ? 0 : 1;

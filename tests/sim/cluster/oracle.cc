@@ -1,6 +1,7 @@
 #include "sim/cluster/oracle.h"
 
 #include "model/config/spec.h"
+#include "ops/plan/serving.h"
 #include "serve/core/problems.h"
 
 namespace cctl::opsim {
@@ -302,12 +303,12 @@ class ServiceCheck {
     const Endpoint* endpoint = endpointOf(index);
     const bool has_lapsed = now->unready_pid == now->pid;
     if (has_lapsed) differs("lapsed", index, host, "it fails its readiness check", false);
-    if (service_ != "job" && !has_lapsed &&
+    if (service_ != "job" && !has_lapsed && !ops::isDrained(endpoints_, index) &&
         (endpoint == nullptr || endpoint->state != EndpointState::kReady ||
          world_.answering(*endpoint) != now))
       differs("unpublished", index, host, "ready, but not published", true);
     if (service_ == "front" &&
-        now->spec->needs != ops::needsOf({{ServiceName("web"), world_.endpoints("web")}}))
+        now->spec->needs != ops::needsOf({{ServiceName("web"), world_.undrained("web")}}))
       differs("stale-rendering", index, host, "it has old endpoints of web",
               can_run && desired_.refused_by.empty() && !isAnyBroken());
   }

@@ -1,5 +1,7 @@
 #include "sim/cluster/requests.h"
 
+#include "ops/plan/serving.h"
+
 namespace cctl::opsim {
 namespace {
 
@@ -39,6 +41,13 @@ std::vector<std::string> servicesNamedBy(const CommandLine& line, const Inventor
                      : service.str() == name || inventory.applicationOf(service).str() == name)
       services.push_back(service.str());
   return services;
+}
+
+// The count of `scale` lasts until the manifest's has another value.
+int countAskedFor(const OpenRequest& request) {
+  const std::optional<ops::Scale>& scale = request.desired_before.at("web").scale;
+  return scale && scale->base == request.checkout.web_count ? scale->count
+                                                            : request.checkout.web_count;
 }
 
 bool isWebServed(const World& world) {
@@ -161,7 +170,17 @@ void Requests::checkDone(const OpenRequest& request, const std::string& service)
   if (desired.spec_digest.empty()) return;
   if (service == "web" && !line.has("--pipeline") &&
       (line.word(0) == "deploy" || line.word(0) == "apply"))
-    expect(std::ssize(desired.placement) == request.checkout.web_count, "web has another count");
+    expect(std::ssize(desired.placement) == countAskedFor(request), "web has another count");
+  if (line.word(0) == "scale")
+    return expect(line.has("--reset") ? !desired.scale
+                                      : std::to_string(desired.placement.size()) == line.word(2),
+                  service + " has another count");
+  if (line.word(0) == "drain" || line.word(0) == "undrain")
+    return expect(
+        ops::isDrained(cluster_.world.endpoints(service),
+                       parseInstanceId(line.word(1)).value().index) == (line.word(0) == "drain") ||
+            request.is_disturbed,
+        "it is not so");
   for (const auto& [index, host] : desired.placement)
     if (line.word(1).find('/') == std::string::npos ||
         line.word(1) == fmt::format("{}/{}", service, index))

@@ -129,6 +129,21 @@ constexpr Pattern kHealthPatterns[] = {
     {1, "$ undrain {h} --back"},
 };
 
+constexpr Pattern kIncidentPatterns[] = {
+    {1, "$ scale web 3{o}"},
+    {1, "$ scale web 4{o}; wait 300; kill-command"},
+    {1, "$ scale web 1{o}"},
+    {1, "$ scale web 4{o}; wait 6000; power-off {b}"},
+    {1, "$ scale web --reset{o}"},
+    {1, "$ drain web/0{o}"},
+    {1, "$ drain web/1{o}; wait 3000; crash {b} web"},
+    {1, "$ undrain web/0{o}"},
+    {1, "$ undrain web/1{o}"},
+    {1, "$ deploy web {v}{o}; wait 300; $ rollback web --interrupt --colleague"},
+    {1, "$ deploy web 2 --pipeline; wait 1500; $ rollback web --interrupt --colleague"},
+    {1, "$ deploy {s} {v}; wait 700; $ rollback {s} --interrupt --colleague"},
+};
+
 class Dice {
  public:
   explicit Dice(uint64_t seed) : random_(seed) {}
@@ -148,6 +163,8 @@ class Dice {
       pattern = &kReplicaSetPatterns[below(std::size(kReplicaSetPatterns))];
     else if (webHasHealthRules() && below(3) == 0)
       pattern = &kHealthPatterns[below(std::size(kHealthPatterns))];
+    else if (schedulesHaveIncidents() && below(3) == 0)
+      pattern = &kIncidentPatterns[below(std::size(kIncidentPatterns))];
     else if (databaseHasBackups() && !clusterHasReplicaSet() && below(4) == 0)
       pattern = &kRestorePatterns[below(std::size(kRestorePatterns))];
     const char* host = oneOf({"host1", "host2", "host3", "host4", "host4", "host5", "host5"});

@@ -8,6 +8,7 @@
 #include "ops/commands/retire.h"
 #include "ops/commands/roll_out.h"
 #include "ops/commands/rollback.h"
+#include "ops/commands/scale.h"
 #include "ops/commands/withdraw.h"
 #include "ops/engine/sync.h"
 #include "ops/masters/job_settings.h"
@@ -151,6 +152,28 @@ Command withoutQuorum(ops::Action action, const std::string& target) {
             return reportOf(ops::lifecycleWithoutQuorum(operation, requestFor(action, target)));
           },
           true};
+}
+
+Command scale(const std::string& service, std::optional<int> count,
+              const Adjust<ops::ChangeOptions>& adjust) {
+  ops::ScaleRequest request;
+  request.service = ServiceName(service);
+  request.count = count;
+  if (adjust) adjust(request);
+  return {fmt::format("scale {} {}", service, count ? std::to_string(*count) : "--reset"),
+          [=](ops::Operation& operation) { return reportOf(ops::scale(operation, request)); }};
+}
+
+Command drainInstance(const std::string& instance) {
+  return lifecycle(ops::Action::kDrain, instance, false);
+}
+
+Command undrainInstance(const std::string& instance) {
+  return lifecycle(ops::Action::kUndrain, instance, false);
+}
+
+Command interruptRollout(const std::string& service) {
+  return rollback(service, "", [](ops::DeployRequest& request) { request.interrupts = true; });
 }
 
 Command retire(const std::string& service, bool skip_unreachable) {

@@ -55,6 +55,12 @@ Command lifecycle(const ops::LifecycleRequest& request);
 Command restart(const std::string& target);
 Command reload(const std::string& target);
 Command withoutQuorum(ops::Action action, const std::string& target);
+// Without a count, it is `--reset`.
+Command scale(const std::string& service, std::optional<int> count,
+              const Adjust<ops::ChangeOptions>& adjust = {});
+Command drainInstance(const std::string& instance);
+Command undrainInstance(const std::string& instance);
+Command interruptRollout(const std::string& service);
 Command retire(const std::string& service, bool skip_unreachable = false);
 Command migrate(const std::string& instance, const std::string& to,
                 const Adjust<ops::MigrateRequest>& adjust = {});

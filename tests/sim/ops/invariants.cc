@@ -50,7 +50,7 @@ void checkOrderOfGuests(const FakeHost& host, Violations& found) {
 void checkDependencies(const World& world, const Manifest& manifest, Violations& found) {
   ops::EndpointsByService current;
   for (const ServiceName& needed : manifest.depends_on)
-    current[needed] = world.endpoints(needed.str());
+    current[needed] = world.undrained(needed.str());
   for (const Endpoint& endpoint : world.endpoints(manifest.service.str()))
     if (const FakeGeneration* generation = world.answering(endpoint);
         generation && generation->spec->needs != ops::needsOf(current))

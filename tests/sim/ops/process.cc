@@ -96,10 +96,14 @@ class SimProcess final : public OpenProcess, public ops::EventSink {
   void loseReply() override { loses_reply_ = true; }
 
   Outcome pauseFor(const Command& successor) override {
+    world_.now += ops::kLeaseDuration + Millis(1'000);
+    return yieldTo(successor);
+  }
+
+  Outcome yieldTo(const Command& successor) override {
     log("paused; meanwhile: " + successor.text);
     for (const std::string& name : world_.keysBelow("lock/"))
       if (holds(name)) superseded_.insert(name);
-    world_.now += ops::kLeaseDuration + Millis(1'000);
     Outcome other = run(world_, successor, {options_.seed, {}, {}, options_.tamper});
     for (const std::string& line : other.trace) log("    " + line);
     report(other.violations);

@@ -76,6 +76,8 @@ class Process {
   virtual void loseReply() = 0;
   // The process is suspended until its locks have expired, and `successor` runs meanwhile.
   virtual Outcome pauseFor(const Command& successor) = 0;
+  // The same, but too briefly for its locks to expire.
+  virtual Outcome yieldTo(const Command& successor) = 0;
   // Excuses the host from the limit on instances that are down.
   virtual FakeHost& afflict(int host) = 0;
 };

@@ -73,6 +73,9 @@ class RoundRunner {
       compare(service, world_.serving(service), goal, found);
       compare(service + " (running)", world_.running(service), goal, found);
     }
+    for (const Endpoint& one : world_.endpoints("svc"))
+      if ((one.state == EndpointState::kDraining) != scenario_.drained.contains(one.instance.index))
+        found.push_back(one.instance.text() + " has the wrong state of its drain");
     return found;
   }
 

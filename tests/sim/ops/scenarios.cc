@@ -11,33 +11,6 @@ constexpr int kVictim = 2;  // hosts 1 and 3 are a quorum without it
 constexpr char kFirstTwo[] = "{hosts: [host1, host2]}";
 constexpr char kAnyTwo[] = "{group: everywhere, count: 2}";
 
-// `svc` runs version 1 on hosts 1 and 2, and version 2 is known to be good.
-World baseWorld(const std::string& old_text = "", const std::string& new_text = "") {
-  World world;
-  world.putService("svc", kFirstTwo);
-  if (!old_text.empty()) world.editFile("services/svc.yaml", old_text, new_text);
-  mustRun(world, deploy("svc", "2"));
-  mustRun(world, deploy("svc", "1"));
-  return world;
-}
-
-World withMovable() {
-  World world = baseWorld();
-  // It starts on hosts 1 and 2, although they are the more loaded ones.
-  for (const char* place : {kFirstTwo, kAnyTwo}) {
-    world.putService("mov", place);
-    mustRun(world, deploy("mov", "1"));
-  }
-  return world;
-}
-
-World withDependent(const std::string& on_change) {
-  World world = baseWorld();
-  putDependent(world, "front", "{hosts: [host2, host3]}", "svc", on_change);
-  mustRun(world, deploy("front", "1"));
-  return world;
-}
-
 // `app` runs version 1, and version 2 is known to be good. Only the worker has an instance 1.
 World withApplication() {
   World world;
@@ -83,6 +56,32 @@ void putDependent(World& world, const std::string& service, const std::string& p
                                needed, on_change, service));
 }
 
+World baseWorld(const std::string& old_text, const std::string& new_text) {
+  World world;
+  world.putService("svc", kFirstTwo);
+  if (!old_text.empty()) world.editFile("services/svc.yaml", old_text, new_text);
+  mustRun(world, deploy("svc", "2"));
+  mustRun(world, deploy("svc", "1"));
+  return world;
+}
+
+World withMovable() {
+  World world = baseWorld();
+  // It starts on hosts 1 and 2, although they are the more loaded ones.
+  for (const char* place : {kFirstTwo, kAnyTwo}) {
+    world.putService("mov", place);
+    mustRun(world, deploy("mov", "1"));
+  }
+  return world;
+}
+
+World withDependent(const std::string& on_change) {
+  World world = baseWorld();
+  putDependent(world, "front", "{hosts: [host2, host3]}", "svc", on_change);
+  mustRun(world, deploy("front", "1"));
+  return world;
+}
+
 World withGuests(const std::string& host) {
   World world(3, "backups: {repository: /b, env: {RESTIC_PASSWORD_FILE: /p}}\n");
   for (auto& [name, one] : world.hosts) one.features = currentFeatures();
@@ -123,6 +122,12 @@ std::vector<Scenario> scenarios() {
   const auto restore_on = [](const std::string& host) {
     return restoreData("shop-web/0", host, [](auto&) {});
   };
+  const World movable = withMovable();
+  const World scaled = after(movable, scale("mov", 3));
+  World listed = withDependent("restart");
+  for (auto& [name, one] : listed.hosts) one.features = currentFeatures();
+  const Goal listed_at_1 = {{"svc", {"host1 1", "host2 1"}}, {"front", {"host2 1", "host3 1"}}};
+  const World taken_out = after(listed, drainInstance("svc/1"));
   World removed = base;
   removed.removeFile("services/svc.yaml");
   return {
@@ -131,7 +136,7 @@ std::vector<Scenario> scenarios() {
       {"stop-first", baseWorld("start-first", "stop-first"), deploy("svc", "2"), at_2, one_down},
       {"passed-socket", baseWorld("main: auto", "main: {socket: true}"), deploy("svc", "2"), at_2,
        one_down},
-      {"restarts-dependent", withDependent("restart"), deploy("svc", "2"), followed, one_down},
+      {"restarts-dependent", listed, deploy("svc", "2"), followed, one_down},
       {"reloads-dependent", withDependent("reload"), deploy("svc", "2"), followed, one_down},
       {"undo", base, deploy("svc", "3-crash1"), at_1, one_down, deploy("svc", "1")},
       {"rollback", base, rollback("svc", "2"), at_2, one_down},
@@ -159,12 +164,15 @@ std::vector<Scenario> scenarios() {
       {"stop", base, stop("svc"), gone},
       {"start", after(base, stop("svc")), start("svc"), at_1},
       {"retire", base, retire("svc"), gone},
-      {"migrate", withMovable(), migrate("mov/1", "host3"), {{"mov", {"host1 1", "host3 1"}}}},
-      {"drain",
-       withMovable(),
-       drain_victim,
-       {{"svc", {"host1 1"}}, {"mov", {"host1 1", "host3 1"}}}},
+      {"migrate", movable, migrate("mov/1", "host3"), {{"mov", {"host1 1", "host3 1"}}}},
+      {"drain", movable, drain_victim, {{"svc", {"host1 1"}}, {"mov", {"host1 1", "host3 1"}}}},
       {"undrain", after(base, drain_victim), undrain("host2"), at_1},
+      {"scale-up", movable, scale("mov", 3), {{"mov", {"host1 1", "host2 1", "host3 1"}}}},
+      {"scale-down", movable, scale("mov", 1), {{"mov", {"host1 1"}}}},
+      {"scale-reset", scaled, scale("mov", std::nullopt), {{"mov", {"host1 1", "host2 1"}}}},
+      {"scaled-deploy", scaled, deploy("mov", "2"), {{"mov", {"host1 2", "host2 2", "host3 2"}}}},
+      {"instance-drain", listed, drainInstance("svc/1"), listed_at_1, one_down, {}, {}, {1}},
+      {"instance-undrain", taken_out, undrainInstance("svc/1"), listed_at_1, one_down},
       {"sync",
        after(base, withoutQuorum(ops::Action::kStop, "svc/1")),
        sync(),

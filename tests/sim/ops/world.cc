@@ -183,6 +183,12 @@ std::vector<std::string> World::serving(const std::string& service) const {
   return all;
 }
 
+std::vector<Endpoint> World::undrained(const std::string& service) const {
+  std::vector<Endpoint> all = endpoints(service);
+  std::erase_if(all, [](const Endpoint& one) { return one.state == EndpointState::kDraining; });
+  return all;
+}
+
 std::vector<std::string> World::running(const std::string& service) const {
   std::vector<std::string> all;
   for (const auto& [name, one] : hosts)

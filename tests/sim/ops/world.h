@@ -58,6 +58,7 @@ class World {
   std::set<std::string> keysBelow(const std::string& prefix) const;  // without the prefix
   ops::Desired desired(const std::string& service) const;
   std::vector<Endpoint> endpoints(const std::string& service) const;
+  std::vector<Endpoint> undrained(const std::string& service) const;
   // The generation that answers at an endpoint; null if none does.
   const FakeGeneration* answering(const Endpoint& endpoint) const;
   // Per published endpoint, "HOST VERSION" of the process that answers, or "HOST dead".
