@@ -19,8 +19,9 @@ using protocol::EventKind;
 using protocol::ExitReport;
 using protocol::RestartWhen;
 
-constexpr Millis kClearWithin{2'000};  // what survives SIGKILL for this long hangs in the kernel
-constexpr Millis kAbortWithin{5'000};  // for a handler of SIGABRT, such as one that prints a trace
+constexpr Millis kClearWithin{2'000};   // what survives SIGKILL for this long hangs in the kernel
+constexpr Millis kAbortWithin{5'000};   // for a handler of SIGABRT, such as one that prints a trace
+constexpr Millis kStacksWithin{2'000};  // for a JVM to print its thread dump
 constexpr char kStoppedForLiveness[] = "its liveness check failed: ";
 constexpr Millis kDumpWithin{300'000};
 constexpr Millis kDumpPoll{1'000};
@@ -87,6 +88,7 @@ class LifecycleStep {
     if (is(Phase::kReady) && !spec_.schedule) return countReadyTime();
     if (is(Phase::kReady))
       return timeOut("timed out after " + formatDuration(*spec_.schedule->timeout));
+    if (is(Phase::kStopping) && std::exchange(attempt_.awaits_stacks, false)) return signalStop();
     if (is(Phase::kStopping, Phase::kDumping) && postponeKill()) return;
     if (is(Phase::kStopping)) return onGraceOver();
     if (is(Phase::kDumping)) return onDumpOver();
@@ -220,6 +222,7 @@ class LifecycleStep {
     if (spec_.restart.when == RestartWhen::kNever) return enter(Phase::kUnhealthy);
     countReadyTime();
     attempt_.is_hung = spec_.leavesCores() && !repeatsHang();
+    attempt_.awaits_stacks = in_.signals.prints_stacks;
     stopForFault(kStoppedForLiveness + seen.answer);
     attempt_.problem = "unhealthy: " + seen.answer;
   }
@@ -292,7 +295,19 @@ class LifecycleStep {
       return afterEnd();
     }
     emit(act::Check{HealthChecks::kNone});
-    attempt_.skipped_grace = attempt_.is_hung && !in_.signals.handles_stop_signal;
+    attempt_.awaits_stacks ? requestStacks() : signalStop();
+  }
+
+  void requestStacks() {
+    journal(EventKind::kStop, "sent SIGQUIT, so that the JVM prints its stacks to the log");
+    enter(Phase::kStopping, kStacksWithin);
+    emit(act::RequestStacks{});
+    emit(act::Signal{SIGCONT});
+  }
+
+  void signalStop() {
+    attempt_.skipped_grace =
+        attempt_.is_hung && !in_.signals.handles_stop_signal && !isStopRequested();
     if (attempt_.skipped_grace) return abortMain();
     enter(Phase::kStopping, spec_.stop_grace);
     emit(act::Signal{.number = spec_.stop_signal, .main_only = stopsMainFirst()});
@@ -366,6 +381,10 @@ class LifecycleStep {
   // the server behind it. After a crash they are killed, because they would hold the ports.
   void handle(const on::MainEnded& ended) {
     if (!process_ || std::exchange(attempt_.main_ended, true)) return;
+    if (is(Phase::kStopping) && std::exchange(attempt_.awaits_stacks, false)) {
+      enter(Phase::kStopping, spec_.stop_grace);
+      return emit(act::Clear{spec_.stop_signal});
+    }
     if (is(Phase::kStopping))
       return emit(act::Clear{.signal = spec_.stop_signal, .group_has_it = !stopsMainFirst()});
     if (is(Phase::kDumping) && attempt_.skipped_grace) {

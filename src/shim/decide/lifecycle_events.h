@@ -26,6 +26,7 @@ struct SignalState {
   bool handles_stop_signal = true;  // the main process
   bool main_dumps_core = false;
   bool any_dumps_core = false;
+  bool prints_stacks = false;  // a JVM would answer SIGQUIT; needed only for Unhealthy
 };
 
 enum class StartCause { kRequestOrBoot, kCrash, kJobRun };
@@ -162,6 +163,8 @@ struct Signal {
   int number;
   bool main_only = false;
 };
+// Sends SIGQUIT to the JVMs that handle it.
+struct RequestStacks {};
 // Signals what the main process has left. Leads to Exited once that is gone.
 struct Clear {
   int signal;
@@ -195,7 +198,8 @@ struct AnswerStops {
 
 using LifecycleAction =
     std::variant<act::Prepare, act::Spawn, act::Check, act::Diagnose, act::FollowMain, act::Signal,
-                 act::Clear, act::Abandon, act::Reap, act::Close, act::Journal, act::FlushJournal,
-                 act::Remember, act::Promote, act::AnswerStarts, act::AnswerStops>;
+                 act::RequestStacks, act::Clear, act::Abandon, act::Reap, act::Close, act::Journal,
+                 act::FlushJournal, act::Remember, act::Promote, act::AnswerStarts,
+                 act::AnswerStops>;
 
 }  // namespace cctl::shim

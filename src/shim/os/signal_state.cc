@@ -34,6 +34,11 @@ bool mayAwaitSignals(const std::string& thread) {
 
 bool isDumpingCore(int pid) { return procNumber(pid, "status", "CoreDumping:") == 1U; }
 
+bool catchesSignal(int pid, int signal) {
+  const auto status = readFile(fmt::format("/proc/{}/status", pid));
+  return status && maskHasSignal(*status, "SigCgt", signal);
+}
+
 // Libraries start threads that block all signals, so one such thread proves nothing.
 bool handlesSignal(int pid, int signal) {
   const std::string process = fmt::format("/proc/{}", pid);

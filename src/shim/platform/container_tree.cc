@@ -89,6 +89,8 @@ class ContainerTree final : public ProcessTree {
     holder_->signalMain(signal);
   }
 
+  Jvms jvms() const override { return Jvms::of(containerProgramOf(holderPid())); }
+
   bool hasForeignListener(int port) const override {
     return listensOutside(holderPid(), port, [this] { return descendantsOf(holderPid()); });
   }

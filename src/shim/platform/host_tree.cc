@@ -148,6 +148,10 @@ class HostTree final : public ProcessTree {
                 std::ranges::any_of(sessionMembers(main_.pid, main_.start_ticks), isDumpingCore)};
   }
 
+  Jvms jvms() const override {
+    return aliveProcess(main_.pid, main_.start_ticks) ? Jvms::of(main_.pid) : Jvms();
+  }
+
   void clear(const act::Clear& how) override {
     const auto again = [this, how] { clear(how); };
     if (how.signal != SIGKILL && signalRemaining(how))

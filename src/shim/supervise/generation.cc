@@ -154,6 +154,8 @@ void Generation::handle(LifecycleEvent event) {
   const Phase before = state_.phase;
   Situation now = situation();
   if (mayEndProcess(event) && hasProcess()) now.signals = tree_->signalState();
+  if (std::holds_alternative<on::Unhealthy>(event))
+    now.signals.prints_stacks = tree_->jvms().canPrintStacks();
   if (state_.turn.isDue()) now.has_free_turn = owner_.has_free_turn(*this);
   Transition next = step(std::move(state_), event, now);
   state_ = std::move(next.state);
@@ -187,6 +189,7 @@ void Generation::perform(LifecycleAction& action) {
         if (!signal.main_only) return tree_->signalAll(signal.number);
         tree_->signalMain(signal.number);
       },
+      [&](act::RequestStacks&) { tree_->jvms().requestStacks(); },
       [&](act::Clear& how) { tree_->clear(how); },
       [&](act::Abandon&) { tree_->abandon(); },
       [&](act::Reap&) {

@@ -7,6 +7,7 @@
 
 #include "shim/decide/lifecycle_events.h"
 #include "shim/launch/command.h"
+#include "shim/supervise/jvms.h"
 #include "shim/supervise/probe.h"
 
 namespace cctl::shim {
@@ -41,6 +42,7 @@ class ProcessTree {
   virtual void signalAll(int signal) = 0;
   // A container leaves no cores, so it has the default.
   virtual SignalState signalState() const { return {}; }
+  virtual Jvms jvms() const { return {}; }
   // See the actions of the same names.
   virtual void clear(const act::Clear& how) = 0;
   virtual void abandon() = 0;

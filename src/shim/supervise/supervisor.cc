@@ -1,5 +1,6 @@
 #include "shim/supervise/supervisor.h"
 
+#include <csignal>
 #include <set>
 
 #include "model/core/names.h"
@@ -381,7 +382,16 @@ void Supervisor::signal(const protocol::SignalRequest& request, Done<protocol::E
       done(reloaded.map([] { return protocol::Empty{}; }));
     });
   }
-  if (!target || !target->runsProgram() || !target->tree().signalMain(request.signal))
+  const bool runs = target && target->runsProgram();
+  const Jvms jvms = runs && request.signal == SIGQUIT ? target->tree().jvms() : Jvms();
+  if (jvms.areBehindScript() && !jvms.canPrintStacks())
+    return done(fail(Code::kRefused,
+                     "the JVM of {} does not handle SIGQUIT, and its start script would get the "
+                     "signal; remove -Xrs for a thread dump, or start the JVM with `exec`",
+                     instanceName(id.ref)));
+  if (jvms.areBehindScript())
+    jvms.requestStacks();
+  else if (!runs || !target->tree().signalMain(request.signal))
     return done(fail(Code::kFailed, "{} does not run", instanceName(id.ref)));
   journalRequest(storage_, id, request.caller, fmt::format("signal {}", request.signal));
   done(protocol::Empty{});

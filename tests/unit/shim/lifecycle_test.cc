@@ -256,6 +256,38 @@ TEST_CASE("lifecycle: a hang leaves a core, and a dump may finish") {
   }
 }
 
+TEST_CASE("lifecycle: a hung JVM prints its stacks before the stop signal") {
+  const protocol::GenerationSpec spec;
+  Stepper one(spec);
+  one.signals.prints_stacks = true;
+  one.sendAll({on::Start{}, on::Prepared{}, on::Spawned{kSomeProcess}, on::Healthy{}});
+  Stepper too_large = one;
+  too_large.send(on::MemoryExceeded{1});
+  CHECK(too_large.count<act::RequestStacks>() == 0);
+  one.send(on::Unhealthy{"500"});
+  CHECK(one.count<act::RequestStacks>() == 1);
+  CHECK(std::get<act::Signal>(one.last.actions.back()).number == SIGCONT);
+  CHECK(one.count<act::Signal>() == 1);
+}
+
+TEST_CASE("lifecycle: a thread dump takes nothing from the grace period") {
+  const protocol::GenerationSpec spec;
+  Stepper one(spec);
+  one.signals.prints_stacks = true;
+  one.sendAll({on::Start{}, on::Prepared{}, on::Spawned{kSomeProcess}, on::Healthy{},
+               on::Unhealthy{"500"}});
+  SUBCASE("the stop signal follows") {
+    one.send(on::Deadline{});
+    CHECK(std::get<act::Signal>(one.last.actions.at(0)).number == SIGTERM);
+  }
+  SUBCASE("the start script ends meanwhile") {
+    one.send(on::MainEnded{});
+    CHECK(std::get<act::Clear>(one.last.actions.at(0)).signal == SIGTERM);
+    CHECK_FALSE(std::get<act::Clear>(one.last.actions.at(0)).group_has_it);
+  }
+  CHECK(one.last.state.deadline == one.clock.steady() + spec.stop_grace);
+}
+
 TEST_CASE("lifecycle: what follows the end of a ready process") {
   protocol::GenerationSpec spec;
   spec.restart.when = protocol::RestartWhen::kOnFailure;

@@ -1,0 +1,81 @@
+"""SIGQUIT and real JVMs: before a restart for `health.live`, and from `signal QUIT`."""
+
+import subprocess
+import unittest
+from pathlib import Path
+
+from harness import SharedCluster, wait_for
+
+JAVA = "java -Xmx16m -XX:TieredStopAtLevel=1 -XX:+UseSerialGC"
+SOURCE = """public class Stuck {
+    static void waitForever() throws Exception { new java.io.File("up").createNewFile(); Thread.sleep(9999999); }
+    public static void main(String[] args) throws Exception { waitForever(); }
+}"""
+
+
+class ThreadDumpTest(SharedCluster):
+    HOSTS = 1
+
+    @classmethod
+    def setUpClass(cls) -> None:
+        super().setUpClass()
+        source = Path(cls.c.directory, "Stuck.java")
+        source.write_text(SOURCE)
+        subprocess.run(["javac", "-J-XX:TieredStopAtLevel=1", source], check=True)
+
+    def deploy(self, service: str, script: str) -> None:
+        self.c.release(service, "1", {"bin/run": f"#!/bin/sh\nexport CLASSPATH=${{0%/bin/run}}\n{script}\n",
+                                      "Stuck.class": Path(self.c.directory, "Stuck.class").read_bytes()})
+        self.c.manifest(service, f"""
+            service: {service}
+            place: {{hosts: [host1]}}
+            run: [bin/run]
+            health:
+              ready: {{exec: [test, -e, up]}}
+              live: {{exec: [sh, -c, "! rm hang"], interval: 200ms, timeout: 1m, failures: 1}}
+              start_timeout: 2m
+            upgrade: {{observe: 0s}}
+            """)
+        self.c.run("deploy", service, "1")
+
+    def log(self, service: str) -> str:
+        return self.c.run("logs", service, "--lines=2000").stdout
+
+    def hang(self, service: str) -> str:
+        """Fails the liveness check once. Returns the events."""
+        Path(self.c.live_path(1, f"services/{service}/instances/0/data/hang")).touch()
+        wait_for(lambda: self.c.instances(service, check=None)[f"{service}/0"]["restarts"] == 1, what="the restart")
+        return self.c.run("events", service).stdout
+
+    def test_a_hung_jvm_leaves_its_stacks(self) -> None:
+        self.deploy("direct", f"exec {JAVA} Stuck")
+        self.assertIn("sent SIGQUIT", self.hang("direct"))
+        self.assertIn("Stuck.waitForever", self.log("direct"))
+
+    def test_the_signal_reaches_a_jvm_behind_a_script(self) -> None:
+        self.deploy("wrapped", f"trap 'echo the script got it' QUIT; {JAVA} Stuck; exit")
+        before = self.pids("wrapped")
+        self.c.run("signal", "QUIT", "wrapped/0")
+        wait_for(lambda: "Stuck.waitForever" in self.log("wrapped"), what="the thread dump")
+        self.assertEqual(self.pids("wrapped"), before)
+        self.hang("wrapped")
+        self.assertEqual(self.log("wrapped").count("Full thread dump"), 2)
+        self.assertNotIn("the script got it", self.log("wrapped"))
+
+    def test_a_jvm_without_a_handler_gets_no_signal(self) -> None:
+        self.deploy("reduced", f"{JAVA} -Xrs Stuck; exit")
+        refused = self.c.run("signal", "QUIT", "reduced/0", check=None)
+        self.assertNotEqual(refused.returncode, 0)
+        self.assertIn("`exec`", refused.stdout + refused.stderr)
+        self.assertNotIn("SIGQUIT", self.hang("reduced"))
+
+    def test_another_program_gets_it_only_on_request(self) -> None:
+        self.deploy("other", "trap 'echo got QUIT' QUIT; touch up; while :; do sleep 0.1; done")
+        self.c.run("signal", "QUIT", "other/0")
+        wait_for(lambda: "got QUIT" in self.log("other"), what="the handler")
+        self.assertNotIn("SIGQUIT", self.hang("other"))
+        self.assertEqual(self.log("other").count("got QUIT"), 1)
+
+
+if __name__ == "__main__":
+    unittest.main()
