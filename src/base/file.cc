@@ -55,21 +55,64 @@ std::vector<std::string> namesIn(DIR* dir) {
   return names;
 }
 
-// By descriptor, so that a directory swapped for a link meanwhile is never entered.
-Result<void> removeAt(int parent, const std::string& name, const std::string& shown) {
-  if (::unlinkat(parent, name.c_str(), 0) == 0 || errno == ENOENT) return {};
-  if (errno != EISDIR && errno != EPERM && errno != EACCES) return failErrno(errno, shown);
-  Fd fd(::openat(parent, name.c_str(), O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC));
-  if (!fd) return failErrno(errno, shown);
-  if (::fchmod(fd.get(), 0700) != 0) return failErrno(errno, shown);
-  Dir dir(::fdopendir(::dup(fd.get())));
-  if (!dir) return failErrno(errno, shown);
-  for (const std::string& child : namesIn(dir.get()))
-    CCTL_CHECK(removeAt(fd.get(), child, shown + "/" + child));
-  if (::unlinkat(parent, name.c_str(), AT_REMOVEDIR) != 0 && errno != ENOENT)
-    return failErrno(errno, shown);
-  return {};
+Result<Fd> openForRemoval(int parent, const std::string& name, const std::string& shown) {
+  constexpr int kFlags = O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC;
+  Fd fd(::openat(parent, name.c_str(), kFlags));
+  if (!fd && errno == EACCES && ::fchmodat(parent, name.c_str(), 0700, AT_SYMLINK_NOFOLLOW) == 0)
+    fd.reset(::openat(parent, name.c_str(), kFlags));
+  if (!fd || ::fchmod(fd.get(), 0700) != 0) return failErrno(errno, shown);
+  return fd;
 }
+
+// Works by descriptor, so that a directory swapped for a link meanwhile is never entered. A mount
+// below the top keeps its files, and makes the removal fail.
+class TreeRemoval {
+ public:
+  Result<void> remove(int parent, const std::string& name, const std::string& shown, int depth) {
+    if (::unlinkat(parent, name.c_str(), 0) == 0 || errno == ENOENT) return {};
+    if (errno != EISDIR && errno != EPERM && errno != EACCES) return failErrno(errno, shown);
+    if (::unlinkat(parent, name.c_str(), AT_REMOVEDIR) == 0) return {};
+    if (errno == EBUSY && depth > 0) return failErrno(errno, shown);  // a mount point
+    CCTL_TRY(const Fd fd, openForRemoval(parent, name, shown));
+    if (depth == kDeepest) return moveToTop(parent, name, shown);
+    if (depth == 0) top_ = fd.get();
+    Result<void> emptied = removeEntries(fd, shown, depth);
+    while (depth == 0 && std::exchange(top_has_grown_, false))
+      emptied = removeEntries(fd, shown, depth);
+    CCTL_CHECK(emptied);
+    if (::unlinkat(parent, name.c_str(), AT_REMOVEDIR) != 0 && errno != ENOENT)
+      return failErrno(errno, shown);
+    return {};
+  }
+
+ private:
+  static constexpr int kDeepest = 128;  // each level takes a descriptor and a stack frame
+
+  // Removes as many as it can, and returns the first error.
+  Result<void> removeEntries(const Fd& fd, const std::string& shown, int depth) {
+    Dir dir(::fdopendir(::openat(fd.get(), ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC)));
+    if (!dir) return failErrno(errno, shown);
+    const std::vector<std::string> names = namesIn(dir.get());
+    dir.reset();
+    Result<void> first;
+    for (const std::string& name : names)
+      if (auto removed = remove(fd.get(), name, shown + "/" + name, depth + 1); first)
+        first = std::move(removed);
+    return first;
+  }
+
+  Result<void> moveToTop(int parent, const std::string& name, const std::string& shown) {
+    struct stat info {};
+    if (::fstatat(parent, name.c_str(), &info, AT_SYMLINK_NOFOLLOW) != 0 ||
+        ::renameat(parent, name.c_str(), top_, fmt::format(".deep-{}", info.st_ino).c_str()) != 0)
+      return failErrno(errno, shown);
+    top_has_grown_ = true;
+    return {};
+  }
+
+  int top_ = -1;
+  bool top_has_grown_ = false;
+};
 
 }  // namespace
 
@@ -153,7 +196,9 @@ Result<void> syncDir(const std::string& path) {
   return {};
 }
 
-Result<void> removeTree(const std::string& path) { return removeAt(AT_FDCWD, path, path); }
+Result<void> removeTree(const std::string& path) {
+  return TreeRemoval().remove(AT_FDCWD, path, path, 0);
+}
 
 Result<std::vector<std::string>> listDir(const std::string& path) {
   Dir dir(::opendir(path.c_str()));

@@ -9,6 +9,7 @@
 #include "protocol/generation_spec.h"
 #include "protocol/links.h"
 #include "protocol/runs.h"
+#include "protocol/tmp_dir.h"
 
 namespace cctl::protocol {
 namespace {
@@ -78,6 +79,8 @@ constexpr auto kFeatures = std::to_array<Feature>({
     {"stateful", [](const auto& spec) { return spec.stateful; }},
     {"stateful with start-first", [](const auto& spec) { return spec.overlaps; }},
     {"stop.target", [](const auto& spec) { return spec.stop_main_only; }},
+    {kTmpDirFeature, [](const auto& spec) { return usesTmpDir(spec); },
+     [](const auto& request) { return usesTmpDir(request); }},
     {"user: auto", [](const auto& spec) { return isAutoAccount(spec.user); }},
     {"workdir", [](const auto& spec) { return !spec.workdir.empty(); }},
 });

@@ -8,6 +8,7 @@
 #include "model/render/links.h"
 #include "model/render/render.h"
 #include "model/render/template_tags.h"
+#include "model/render/tmp_dir_use.h"
 
 namespace cctl {
 namespace {
@@ -78,6 +79,10 @@ constexpr ValueVersion kValueVersions[] = {
     {"IP address as a route's host", "0.8.0",
      [](const Inventory&, const Manifest& one) {
        return std::ranges::any_of(one.routes, isAddressHost, &HttpRoute::host);
+     }},
+    {"variable `tmp_dir`", "0.10.0",
+     [](const Inventory& inventory, const Manifest& one) {
+       return namesTmpDir(one, inventory.templates);
      }},
     {"name of a real-time signal", "0.5.0",
      [](const Inventory&, const Manifest& one) {

@@ -9,10 +9,12 @@
 #include "model/config/limits.h"
 #include "model/core/host_paths.h"
 #include "model/core/secrets.h"
+#include "model/core/tmp_dir_path.h"
 #include "model/place/rules.h"
 #include "model/render/links.h"
 #include "model/render/secret_uses.h"
 #include "model/render/template_tags.h"
+#include "model/render/tmp_dir_use.h"
 
 namespace cctl {
 namespace {
@@ -202,6 +204,7 @@ void addPaths(const RenderInput& input, Object& scope) {
   else if (input.manifest->has_release)
     scope["release_dir"] = paths::releaseDir(input.root, service, input.version.str());
   scope["instance_dir"] = paths::instanceDir(input.root, service, input.index);
+  scope["tmp_dir"] = paths::tmpDir(input.root, service, input.index, input.generation);
   scope["log_dir"] = paths::logDir(input.root, service, input.index);
   scope["data_dir"] = input.manifest->isGuest()
                           ? paths::dataDir(input.root, input.manifest->data_of.str(), 0)
@@ -463,13 +466,22 @@ std::vector<TemplateText> templateTexts(const Manifest& manifest,
   return texts;
 }
 
-bool usesPeers(const Manifest& manifest, const std::map<std::string, Template>& templates) {
+static bool usesName(const Manifest& manifest, const std::map<std::string, Template>& templates,
+                     std::string_view name) {
   for (const TemplateText& text : templateTexts(manifest, templates)) {
     Problems syntax;
     for (const Tag& tag : scanTags(text.text, {}, syntax))
-      if (tag.kind != TagKind::kComment && tag.name == "peers") return true;
+      if (tag.kind != TagKind::kComment && tag.name == name) return true;
   }
   return false;
+}
+
+bool usesPeers(const Manifest& manifest, const std::map<std::string, Template>& templates) {
+  return usesName(manifest, templates, "peers");
+}
+
+bool namesTmpDir(const Manifest& manifest, const std::map<std::string, Template>& templates) {
+  return usesName(manifest, templates, "tmp_dir");
 }
 
 std::vector<SectionVariable> sectionVariables(const RenderInput& input, VariableScope which) {

@@ -12,12 +12,14 @@
 #include "model/render/links.h"
 #include "model/render/repository.h"
 #include "model/render/secret_uses.h"
+#include "model/render/tmp_dir_use.h"
 #include "ops/core/difference.h"
 #include "ops/core/links.h"
 #include "protocol/containers.h"
 #include "protocol/features.h"
 #include "protocol/frame.h"
 #include "protocol/links.h"
+#include "protocol/tmp_dir.h"
 #include "registry/acceptor.h"
 
 namespace cctl::ops {
@@ -295,6 +297,8 @@ Result<OneOffRendering> renderOneOff(const HostConnection& host, GenerationReque
   // The shim replaces the generation's paths with the run's own.
   CCTL_TRY(OneOffRendering rendering, renderWithHooks(host, input, hooks));
   rendering.spec.backup.reset();
+  if (!host.bare && protocol::usesTmpDir(rendering.spec))
+    CCTL_CHECK(checkFeatures(host, {protocol::kTmpDirFeature}));
   if (!host.bare && std::ranges::any_of(rendering.spec.links, &protocol::Link::follows_primary))
     CCTL_CHECK(checkFeatures(host, {protocol::kPrimaryFeature}));
   return rendering;
@@ -311,7 +315,9 @@ std::vector<std::string> featuresOf(const Inventory& inventory, const Manifest& 
   spec.private_files = !neededSecrets(inventory, manifest).empty();
   for (const ServiceLink& link : manifest.links)
     spec.links.push_back(encodeLink(inventory, manifest, link, {}));
-  return protocol::requiredFeatures(spec);
+  std::vector<std::string> features = protocol::requiredFeatures(spec);
+  if (namesTmpDir(manifest, inventory.templates)) features.emplace_back(protocol::kTmpDirFeature);
+  return features;
 }
 
 Result<void> checkFeatures(const HostConnection& host, std::vector<std::string> required) {

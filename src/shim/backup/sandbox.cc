@@ -14,6 +14,7 @@
 #include "base/file.h"
 #include "base/split.h"
 #include "model/core/host_paths.h"
+#include "model/core/tmp_dir_path.h"
 #include "protocol/rendered_address.h"
 #include "shim/container/netlink.h"
 #include "shim/container/network.h"
@@ -109,6 +110,9 @@ Result<void> replaceInstanceDirs(const std::string& root, const protocol::Genera
       bindWritable("generation/conf", paths::confDir(root, spec.service, spec.index, generation)));
   CCTL_CHECK(bindWritable("generation/run",
                           paths::generationRunDir(root, spec.service, spec.index, generation)));
+  if (const std::string tmp = paths::tmpDir(root, spec.service, spec.index, generation);
+      isDirectory(tmp))
+    CCTL_CHECK(bindWritable(paths::join("generation", paths::kTmpDirName), tmp));
   CCTL_CHECK(replaceWithEmpty(paths::logDir(root, spec.service, spec.index), "log"));
   CCTL_CHECK(replaceWithEmpty(paths::containersDir(root), paths::containersDir(".")));
   return replaceWithEmpty(paths::dataDir(root, spec.service, spec.index), "data", spec.shared);

@@ -2,6 +2,7 @@
 
 #include "base/file.h"
 #include "model/core/host_paths.h"
+#include "model/core/tmp_dir_path.h"
 #include "protocol/generation_spec.h"
 #include "shim/launch/host_plans.h"
 #include "shim/releases/generation_files.h"
@@ -16,9 +17,9 @@ std::string withPathReplaced(std::string text, const std::string& from, const st
   return text;
 }
 
-// The rendering as it would be if its conf directory were `to`.
-protocol::GenerationSpec withConfDir(protocol::GenerationSpec spec, const std::string& from,
-                                     const std::string& to) {
+// The rendering as it would be if its directory `from` were `to`.
+protocol::GenerationSpec withDirMoved(protocol::GenerationSpec spec, const std::string& from,
+                                      const std::string& to) {
   const auto replace = [&](std::string& text) { text = withPathReplaced(text, from, to); };
   for (std::string& word : spec.check->argv) replace(word);
   for (auto& [name, value] : spec.env) replace(value);
@@ -62,7 +63,9 @@ Result<std::unique_ptr<Command>> startStagedCheck(Host& host, const protocol::Ge
   const std::string stage = paths::join(dir, "check");
   const std::string conf = paths::join(dir, "conf");
   const std::string staged_conf = paths::join(stage, "conf");
-  const protocol::GenerationSpec staged = withConfDir(spec, conf, staged_conf);
+  const protocol::GenerationSpec staged =
+      withDirMoved(withDirMoved(spec, conf, staged_conf), paths::join(dir, paths::kTmpDirName),
+                   paths::join(stage, paths::kTmpDirName));
   CCTL_CHECK(removeTree(stage));
   CCTL_CHECK(writeGenerationFiles(stage, staged));
   // A container mounts the copy. Any other check uses the generation's linked release.

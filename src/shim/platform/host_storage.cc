@@ -6,6 +6,7 @@
 #include "base/digest.h"
 #include "base/file.h"
 #include "model/core/host_paths.h"
+#include "model/core/tmp_dir_path.h"
 #include "shim/decide/job_plan.h"
 #include "shim/launch/container_plan.h"
 #include "shim/launch/host_plans.h"
@@ -14,6 +15,7 @@
 #include "shim/os/background.h"
 #include "shim/os/proc.h"
 #include "shim/persist/handover_mark.h"
+#include "shim/releases/discarded.h"
 #include "shim/releases/generation_files.h"
 #include "shim/storage/record.h"
 
@@ -24,7 +26,6 @@ using protocol::GenerationSpec;
 using protocol::InstanceRef;
 
 constexpr uint64_t kRecentEvents = 1'000;  // the state is behind by a fifth of a second
-constexpr char kDiscardedRelease[] = ".discarded-";
 
 // Reads no more of a large directory than it has to.
 bool hasEntries(const std::string& path) {
@@ -138,8 +139,6 @@ class HostStorage final : public Storage {
       std::ignore = addPastSecrets(host_.root, id.ref, spec->secrets, *logOf(id.ref));
   }
 
-  // A linked release can have too many files for the loop, so it is moved aside and removed in the
-  // background, along with any that an earlier shim left there.
   void discard(const GenerationId& id) override {
     const InstanceRef& ref = id.ref;
     host_.survivors.release(id.name());
@@ -147,15 +146,9 @@ class HostStorage final : public Storage {
     const std::string dir = paths::generationDir(host_.root, ref.service, ref.index,
                                                  static_cast<uint64_t>(id.generation));
     const std::string home = paths::instanceDir(host_.root, ref.service, ref.index);
-    const std::string aside = paths::join(home, kDiscardedRelease + randomHex(6));
-    if (::rename(paths::join(dir, "release").c_str(), aside.c_str()) == 0)
-      archiver_.begin([home] {
-        bool removed_all = true;
-        for (const std::string& name : listDir(home).value_or(std::vector<std::string>()))
-          if (name.starts_with(kDiscardedRelease) && !removeTree(paths::join(home, name)))
-            removed_all = false;
-        return removed_all;
-      });
+    std::ignore = discardDir(paths::join(dir, "release"), home);
+    std::ignore = discardDir(paths::join(dir, paths::kTmpDirName), home);
+    removeDiscarded(archiver_, home);
     std::ignore = removeTree(dir);  // what stays costs a few kilobytes
   }
 

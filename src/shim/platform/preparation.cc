@@ -4,11 +4,14 @@
 
 #include "base/file.h"
 #include "model/core/host_paths.h"
+#include "model/core/tmp_dir_path.h"
+#include "protocol/tmp_dir.h"
 #include "shim/container/image_root.h"
 #include "shim/decide/job_plan.h"
 #include "shim/launch/host_plans.h"
 #include "shim/os/interpreter.h"
 #include "shim/os/ports.h"
+#include "shim/releases/discarded.h"
 #include "shim/releases/generation_files.h"
 #include "shim/releases/linked_release.h"
 #include "shim/releases/verification.h"
@@ -77,10 +80,11 @@ class HostPreparation final : public Preparation {
   // Each step ends with next() or refuse(), at once or from the loop.
   void next() {
     static constexpr std::array kSteps = {
-        &HostPreparation::recognizeData, &HostPreparation::findRelease,
-        &HostPreparation::restoreDirs,   &HostPreparation::linkRelease,
-        &HostPreparation::verifyRelease, &HostPreparation::passFilesToUser,
-        &HostPreparation::checkPorts,    &HostPreparation::checkJob};
+        &HostPreparation::recognizeData,   &HostPreparation::findRelease,
+        &HostPreparation::restoreDirs,     &HostPreparation::emptyTmpDir,
+        &HostPreparation::linkRelease,     &HostPreparation::verifyRelease,
+        &HostPreparation::passFilesToUser, &HostPreparation::checkPorts,
+        &HostPreparation::checkJob};
     if (run_->step < kSteps.size()) return (this->*kSteps[run_->step++])();
     run_.reset();
     sink_(on::Prepared{});
@@ -113,6 +117,17 @@ class HostPreparation final : public Preparation {
       std::ignore = followRenumberedUser(host_.root, spec_);
     host_.storage.follow({spec_.service, spec_.index});
     next();
+  }
+
+  void emptyTmpDir() {
+    if (!protocol::usesTmpDir(spec_)) return next();
+    const std::string home = paths::instanceDir(host_.root, spec_.service, spec_.index);
+    const auto generation = static_cast<uint64_t>(spec_.generation);
+    const auto emptied =
+        discardDir(paths::tmpDir(host_.root, spec_.service, spec_.index, generation), home)
+            .and_then([this] { return makeTmpDir(host_.root, spec_); });
+    removeDiscarded(remover_, home);  // also after a failure, which a full disk may have caused
+    emptied ? next() : refuse({emptied.error().context("cannot empty tmp_dir").message});
   }
 
   // A restart after a crash does not wait for that, unless the release was installed anew.
@@ -264,6 +279,7 @@ class HostPreparation final : public Preparation {
   std::unique_ptr<LateCheck> late_check_;  // after a crash, while the service runs again
   std::string altered_;                    // the difference that was journaled last
   std::weak_ptr<const ReleaseManifest> linked_;
+  Background remover_{host_.loop, 1};
 };
 
 }  // namespace

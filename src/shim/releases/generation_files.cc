@@ -17,6 +17,8 @@
 #include "model/core/auto_account.h"
 #include "model/core/host_paths.h"
 #include "model/core/names.h"
+#include "model/core/tmp_dir_path.h"
+#include "protocol/tmp_dir.h"
 #include "shim/container/config_files.h"
 #include "shim/data/own_account.h"
 #include "shim/data/volumes_mark.h"
@@ -317,11 +319,16 @@ Result<void> makeSharedDirs(const std::string& root, const GenerationSpec& spec,
                       spec.container ? Owner{0, 0} : owner);
 }
 
+Result<void> makeTmpDirIn(const std::string& dir, const std::optional<User>& user) {
+  return makeOwnedDir(paths::join(dir, paths::kTmpDirName), 0700, serviceOwner(user));
+}
+
 Result<void> fill(const std::string& dir, const GenerationSpec& spec,
                   const std::optional<User>& user) {
   CCTL_CHECK(makeOwnedDir(dir, spec.container ? 0700 : 0755, {}));
   CCTL_CHECK(makeOwnedDir(paths::join(dir, "conf"), confMode(spec), configOwner(user)));
   CCTL_CHECK(makeOwnedDir(paths::join(dir, "run"), 0755, serviceOwner(user)));
+  if (!spec.container) CCTL_CHECK(makeTmpDirIn(dir, user));
   for (const ConfigFile& file : filesToWrite(spec))
     CCTL_CHECK(writeConfigFile(spec, paths::join(dir, "conf"), file, user));
   return writeSpec(dir, spec);
@@ -437,6 +444,12 @@ Result<void> writeGenerationFiles(const std::string& dir, const GenerationSpec& 
   return fill(dir, spec, user);
 }
 
+Result<void> makeTmpDir(const std::string& root, const GenerationSpec& spec) {
+  CCTL_TRY(const std::optional<User> user, userOf(spec));
+  const auto number = static_cast<uint64_t>(spec.generation);
+  return makeTmpDirIn(paths::generationDir(root, spec.service, spec.index, number), user);
+}
+
 Result<void> claimDirs(const std::string& root, const GenerationSpec& spec) {
   CCTL_TRY(const std::optional<User> user, userOf(spec));
   return makeSharedDirs(root, spec, user);
@@ -509,6 +522,7 @@ Result<void> rewriteConfig(const std::string& root, const GenerationSpec& spec) 
     named.insert(file.path);
   }
   removeUnnamed(conf, "", named);
+  if (protocol::usesTmpDir(spec)) CCTL_CHECK(makeTmpDirIn(dir, user));  // older shims made none
   return writeSpec(dir, spec);
 }
 

@@ -26,6 +26,9 @@ namespace cctl::shim {
 // Creates `dir` with the conf and run directories and the spec, as for a generation.
 [[nodiscard]] Result<void> writeGenerationFiles(const std::string& dir,
                                                 const protocol::GenerationSpec& spec);
+// Creates the generation's {{tmp_dir}}, which only its user may enter.
+[[nodiscard]] Result<void> makeTmpDir(const std::string& root,
+                                      const protocol::GenerationSpec& spec);
 // From spec.json or its copy, whichever is whole; a damaged spec.json is written anew.
 [[nodiscard]] Result<protocol::GenerationSpec> readGeneration(const std::string& root,
                                                               const protocol::InstanceRef& ref,

@@ -23,6 +23,7 @@ TEST_CASE("version gate: each key, filter and value needs the release that broug
       {"image: true\nnetwork: host", "image", "0.3.0", "0.4.0"},
       {"image: true\nnetwork: host\nsetuid: true", "setuid", "0.4.0", "0.5.0"},
       {"stop: {signal: SIGRTMIN+3}", "name of a real-time signal", "0.4.0", "0.5.0"},
+      {"env: {TMPDIR: \"{{tmp_dir}}\"}", "variable `tmp_dir`", "0.9.0", "0.10.0"},
   };
   for (const Row& row : rows) {
     INFO(row.lines);

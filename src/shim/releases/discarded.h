@@ -1,0 +1,18 @@
+// Directories of an instance that may have too many files to remove in the loop: a linked release,
+// and {{tmp_dir}}. They are renamed at once, and removed in the background.
+#pragma once
+
+#include <string>
+
+#include "base/result.h"
+#include "shim/os/background.h"
+
+namespace cctl::shim {
+
+// Moves `path` out of the way, into `instance_dir`. It may be missing.
+[[nodiscard]] Result<void> discardDir(const std::string& path, const std::string& instance_dir);
+
+// Also removes what an earlier shim has left there.
+void removeDiscarded(Background& background, const std::string& instance_dir);
+
+}  // namespace cctl::shim
