@@ -7,6 +7,7 @@ namespace cctl::protocol {
 CCTL_DESCRIBE(WatchersRequest) { v("service", m.service); }
 CCTL_DESCRIBE(NamingWatcher) {
   v("pid", m.pid), v("command", m.command), v.maybe("instance", m.instance);
+  v.maybe("only_looked_up", m.only_looked_up);
 }
 CCTL_DESCRIBE(WatchersReply) { v("watchers", m.watchers); }
 CCTL_DESCRIBE(TracesRequest) { v("service", m.service), v.maybe("to", m.to); }

@@ -15,11 +15,12 @@ constexpr char kClientTracesFeature[] = "client-traces";
 struct WatchersRequest {
   std::string service;
 };
-// A process with an open watch. Those of clusterctl itself are not listed.
+// A process with an open watch or a recent lookup. Those of clusterctl itself are not listed.
 struct NamingWatcher {
   int pid = 0;
   std::string command{};
   std::optional<InstanceRef> instance{};  // that it belongs to
+  bool only_looked_up = false;
 };
 struct WatchersReply {
   std::vector<NamingWatcher> watchers{};

@@ -212,6 +212,7 @@ Daemon::Daemon(std::string root, Identity identity, Inherited inherited, std::st
   host_.socket_problems = [this] { return listeners_.problems(); };
   host_.names_revision = [this] { return names_.highestRevision(); };
   host_.watchers_of = [this](const std::string& service) { return naming_.watchersOf(service); };
+  host_.lookups_of = [this](const std::string& service) { return naming_.lookupsOf(service); };
   naming_.recordIn(ops_.records(),
                    [this](int pid) { return clientNameOf(pid, supervisor_.running()); });
 }

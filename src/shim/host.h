@@ -9,6 +9,7 @@
 #include "model/core/endpoint.h"
 #include "protocol/instances.h"
 #include "protocol/messages.h"
+#include "shim/discovery/recent_lookups.h"
 #include "shim/handover/exit_log.h"
 #include "shim/handover/fd_store.h"
 #include "shim/handover/survivors.h"
@@ -67,6 +68,7 @@ struct Host {
   std::function<std::vector<Endpoint>(const std::string& service)> endpoints_for_turns = {};
   // The processes that watch a service on the naming socket.
   std::function<std::set<int>(const std::string& service)> watchers_of = {};
+  std::function<LookupClients(const std::string& service)> lookups_of = {};
   StorageWatch storage{loop, root};
   OomLog oom_log = OomLog();
 

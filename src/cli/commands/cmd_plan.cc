@@ -9,6 +9,7 @@
 #include "cli/commands/other_inputs.h"
 #include "cli/commands/parallel_option.h"
 #include "cli/commands/release_sources.h"
+#include "cli/commands/removed_clients.h"
 #include "cli/exit_codes.h"
 #include "cli/format/failure_summary.h"
 #include "cli/format/folded_plans.h"
@@ -242,11 +243,12 @@ Result<int> runPlan(Context& context, const PlanOptions& options) {
         writeOutput(options.out, ops::encodePlan(plan, originOf(*operation, request)), 0644);
     if (!written) return fail(written.error().context("the plan was not saved"));
   }
+  if (!context.json()) context.print(clusterText(context, plan));
+  showClientsOfRemoved(context, *operation, plan);
   if (context.json()) {
     context.printJson(clusterJson(context, plan));
   } else {
-    std::string text = clusterText(context, plan);
-    text += fmt::format("plan: {}\n", summaryText(plan));
+    std::string text = fmt::format("plan: {}\n", summaryText(plan));
     if (!options.out.empty() && dry_run)
       text += fmt::format("would be saved in {}\n", options.out);
     else if (!options.out.empty())
@@ -387,7 +389,9 @@ Result<int> reportApplied(Context& context, const ops::ApplyOutcome& outcome,
     text += evidenceText(one.outcome);
   }
   for (const ops::AppliedService& one : outcome.services) text += appliedText(one);
-  const auto has_error = [](const ops::AppliedService& one) { return one.outcome.error.has_value(); };
+  const auto has_error = [](const ops::AppliedService& one) {
+    return one.outcome.error.has_value();
+  };
   if (outcome.error && std::ranges::none_of(outcome.services, has_error))
     text += outcome.error->message + "\n";
   const bool all_deployed =
@@ -472,6 +476,7 @@ Result<int> runApply(Context& context, PlanOptions options) {
   };
   const auto confirm = [&](const ops::Proposal& plan) -> Result<void> {
     if (!context.json()) context.print(clusterText(context, plan));
+    showClientsOfRemoved(context, *operation, plan);
     return confirmLosses(context, plan);
   };
   CCTL_TRY(const ops::ApplyOutcome outcome,
@@ -483,6 +488,7 @@ Result<int> runApply(Context& context, PlanOptions options) {
       .keeps_revoked_key = ops::warnOfSignerDrift(*operation) && !request.dry_run};
   if (outcome.proposal.empty())
     return reportNothing(context, outcome.propagation, outcome.proposal, other);
+  if (request.dry_run) showClientsOfRemoved(context, *operation, outcome.proposal);
   return request.dry_run ? reportDryApply(context, outcome.proposal)
                          : reportApplied(context, outcome, outcome.proposal, other);
 }

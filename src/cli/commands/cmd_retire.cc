@@ -6,6 +6,7 @@
 #include "base/typed_time.h"
 #include "cli/command.h"
 #include "cli/exit_codes.h"
+#include "cli/format/clients_text.h"
 #include "cli/format/past_clients_text.h"
 #include "cli/format/plan_text.h"
 #include "cli/format/report.h"
@@ -20,28 +21,6 @@ namespace cctl::cli {
 namespace {
 
 // ---- clients -----------------------------------------------------------------------------------
-
-std::string processName(const ops::ClientProcess& client) {
-  const std::string process =
-      client.pid == 0 ? std::string("a process that may not be seen")
-                      : fmt::format("{}, pid {}", printable(client.command), client.pid);
-  return client.as ? fmt::format("{} ({}) on {}", client.as->text(), process, client.host)
-                   : fmt::format("{} on {}", process, client.host);
-}
-
-// "web/0 (server, pid 7) on host1", "a process outside of the inventory at 10.0.0.7"
-std::string clientName(const ops::Client& client) {
-  if (client.host.empty()) return fmt::format("a client at {}", printable(client.peer_address));
-  if (client.is_short) return fmt::format("short connections from {}", client.host);
-  return processName(client);
-}
-
-std::string watchersText(const std::vector<ops::Watcher>& watchers, std::string_view indent) {
-  std::string text;
-  for (const ops::Watcher& one : watchers)
-    text += fmt::format("{}watcher on the naming socket: {}\n", indent, processName(one));
-  return text;
-}
 
 Json clientJson(const ops::SeenClient& seen) {
   const ops::Client& client = seen.client;
@@ -68,7 +47,8 @@ Json clientsJson(const ops::ClientsOutcome& outcome) {
     watchers.push_back({{"host", one.host.str()},
                         {"pid", one.pid},
                         {"command", one.command},
-                        {"instance", one.as ? Json(one.as->text()) : Json()}});
+                        {"instance", one.as ? Json(one.as->text()) : Json()},
+                        {"only_looked_up", one.only_looked_up}});
   return {{"clients", clients}, {"watchers", watchers}, {"unknown_hosts", unknown}};
 }
 
@@ -198,10 +178,7 @@ std::string obstaclesText(const ServiceName& service, const ops::RetireView& vie
     text += fmt::format("  {} depends on it (depends_on or connect in its manifest)\n", dependant);
   for (const ServiceName& guest : view.guests)
     text += fmt::format("  {} uses its data (data_of in its manifest)\n", guest);
-  for (const ops::SeenClient& seen : view.clients.clients)
-    text += fmt::format("  connected to {}: {}\n", printable(seen.client.instance),
-                        clientName(seen.client));
-  text += watchersText(view.clients.watchers, "  ");
+  text += presentClientsText(view.clients);
   for (const HttpRoute& route : view.borrowing_routes)
     text += fmt::format("  {} uses its certificate for {}; copy `tls` to that route\n",
                         route.service, route.host);

@@ -26,8 +26,10 @@ struct Client : ClientProcess {
   bool is_short = false;     // its connections had ended, so its process is not known
 };
 
-// A process that watches the service on a host's naming socket.
-using Watcher = ClientProcess;
+// A process that watches the service on a host's naming socket, or has lately looked it up there.
+struct Watcher : ClientProcess {
+  bool only_looked_up = false;
+};
 
 // Of "ADDRESS:PORT".
 bool isLoopbackEnd(std::string_view end);

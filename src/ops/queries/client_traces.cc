@@ -33,7 +33,7 @@ std::vector<Watcher> findWatchers(Operation& operation, const ServiceName& servi
       continue;
     }
     for (const protocol::NamingWatcher& one : replies[i]->watchers) {
-      Watcher watcher{asked[i], one.pid, one.command, std::nullopt};
+      Watcher watcher{{asked[i], one.pid, one.command, std::nullopt}, one.only_looked_up};
       if (one.instance)
         watcher.as = InstanceId{ServiceName(one.instance->service), one.instance->index};
       if (!watcher.as ||

@@ -19,10 +19,19 @@ constexpr std::array<std::string_view, 3> kRelayCommands = {"sshd", "sshd-sessio
 KeptRequest onWatchers(const Parts& parts, const protocol::WatchersRequest& request,
                        const Responder& responder) {
   protocol::WatchersReply reply;
-  const auto& watchers_of = parts.host.watchers_of;
-  for (const int pid : watchers_of ? watchers_of(request.service) : std::set<int>())
+  const Host& host = parts.host;
+  const auto watching = host.watchers_of ? host.watchers_of(request.service) : std::set<int>();
+  LookupClients clients = host.lookups_of ? host.lookups_of(request.service) : LookupClients();
+  clients.pids.insert(watching.begin(), watching.end());
+  // A script of an instance is a client, but not the shell in which a person has asked.
+  for (const int leader : clients.session_leaders)
+    if (parts.supervisor.instanceOf(leader)) clients.pids.insert(leader);
+  for (const int pid : clients.pids)
     if (std::string command = commandOf(pid); std::ranges::count(kRelayCommands, command) == 0)
-      reply.watchers.push_back({pid, std::move(command), parts.supervisor.instanceOf(pid)});
+      reply.watchers.push_back({.pid = pid,
+                                .command = std::move(command),
+                                .instance = parts.supervisor.instanceOf(pid),
+                                .only_looked_up = !watching.contains(pid)});
   responder.reply(protocol::encodeReply(reply));
   return nullptr;
 }

@@ -8,6 +8,7 @@
 
 #include "model/core/names.h"
 #include "shim/control/control_server.h"
+#include "shim/os/proc.h"
 
 namespace cctl::shim {
 
@@ -49,6 +50,13 @@ class NamingServer::Client {
   }
 
  private:
+  void noteLookup(const std::string& service) {
+    if (server_.names_.revisionOf(service) == 0) return;
+    if (const auto stat = process_ ? std::nullopt : readProcStat(pid()))
+      process_ = RecentLookups::Process{pid(), stat->start_ticks, stat->session};
+    if (process_) server_.lookups_.add(service, *process_, server_.loop_.now());
+  }
+
   void onEvents(uint32_t events) {
     if (events & EPOLLIN) {
       char buffer[4096];
@@ -90,6 +98,7 @@ class NamingServer::Client {
       if (verb[0] == 'w' && watched_.insert(service).second)
         server_.watched_[service].clients.push_back(this);
       recordUse(service, 1);
+      noteLookup(service);
       return say(server_.lineOf(service));
     }
     complain("say {\"resolve\":\"SERVICE\"} or {\"watch\":\"SERVICE\"}");
@@ -147,6 +156,7 @@ class NamingServer::Client {
   Fd fd_;
   Watch watch_;
   std::string name_;  // of its process
+  std::optional<RecentLookups::Process> process_;
   std::string in_;
   Line out_;
   size_t sent_ = 0;  // of out_

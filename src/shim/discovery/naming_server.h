@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "shim/discovery/names.h"
+#include "shim/discovery/recent_lookups.h"
 #include "shim/records/records.h"
 
 namespace cctl::shim {
@@ -29,6 +30,9 @@ class NamingServer {
   void recordIn(Records& records, std::function<std::string(int pid)> name_of);
   // The processes with an open watch.
   std::set<int> watchersOf(const std::string& service) const;
+  LookupClients lookupsOf(const std::string& service) const {
+    return lookups_.clientsOf(service, loop_.now());
+  }
 
  private:
   class Client;
@@ -45,6 +49,7 @@ class NamingServer {
   Names& names_;
   Records* records_ = nullptr;
   std::function<std::string(int pid)> name_of_;
+  RecentLookups lookups_;
   Fd socket_;
   Watch watch_;
   Timer rest_;
