@@ -1,10 +1,13 @@
 """SIGQUIT and real JVMs: before a restart for `health.live`, and from `signal QUIT`."""
 
+import shutil
 import subprocess
 import unittest
 from pathlib import Path
 
+import images
 from harness import SharedCluster, wait_for
+from image_case import ImageTest
 
 JAVA = "java -Xmx16m -XX:TieredStopAtLevel=1 -XX:+UseSerialGC"
 SOURCE = """public class Stuck {
@@ -13,19 +16,25 @@ SOURCE = """public class Stuck {
 }"""
 
 
+def compile_in(directory: str) -> bytes:
+    source = Path(directory, "Stuck.java")
+    source.write_text(SOURCE)
+    subprocess.run(["javac", "-J-XX:TieredStopAtLevel=1", source], check=True)
+    return source.with_suffix(".class").read_bytes()
+
+
 class ThreadDumpTest(SharedCluster):
     HOSTS = 1
+    compiled: bytes
 
     @classmethod
     def setUpClass(cls) -> None:
         super().setUpClass()
-        source = Path(cls.c.directory, "Stuck.java")
-        source.write_text(SOURCE)
-        subprocess.run(["javac", "-J-XX:TieredStopAtLevel=1", source], check=True)
+        cls.compiled = compile_in(cls.c.directory)
 
     def deploy(self, service: str, script: str) -> None:
         self.c.release(service, "1", {"bin/run": f"#!/bin/sh\nexport CLASSPATH=${{0%/bin/run}}\n{script}\n",
-                                      "Stuck.class": Path(self.c.directory, "Stuck.class").read_bytes()})
+                                      "Stuck.class": self.compiled})
         self.c.manifest(service, f"""
             service: {service}
             place: {{hosts: [host1]}}
@@ -75,6 +84,23 @@ class ThreadDumpTest(SharedCluster):
         wait_for(lambda: "got QUIT" in self.log("other"), what="the handler")
         self.assertNotIn("SIGQUIT", self.hang("other"))
         self.assertEqual(self.log("other").count("got QUIT"), 1)
+
+
+class ContainerTest(ImageTest):
+    def test_the_signal_reaches_a_jvm_behind_an_entry_point(self) -> None:
+        """The container borrows the host's JVM."""
+        java = Path(shutil.which("java") or "java").resolve()
+        settings = (java.parents[1] / "lib/jvm.cfg").resolve().parent
+        borrowed = [java.parents[1], settings, *Path("/usr/lib").glob("*-linux-gnu")]
+        self.manifest("boxed", mounts=[{"host": str(one), "inside": str(one), "read_only": True} for one in borrowed],
+                      workdir="/tmp", init=True, health={"ready": {"exec": ["sh", "-c", "test -e /tmp/up"]}})
+        program = images.layer(images.file("Stuck.class", compile_in(self.c.directory)))
+        self.deploy("boxed", images.Image([*images.base(), program],
+                                          Cmd=["sh", "-c", f"{java.parent}/{JAVA} -cp / Stuck; exit"]))
+        before = self.pids("boxed")
+        self.c.run("signal", "QUIT", "boxed/0")
+        wait_for(lambda: self.c.run("logs", "boxed", "--grep", "Stuck.waitForever").stdout, what="the thread dump")
+        self.assertEqual(self.pids("boxed"), before)
 
 
 if __name__ == "__main__":
