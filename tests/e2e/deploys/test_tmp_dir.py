@@ -59,7 +59,8 @@ upgrade: {observe: 0s, drain: 0s}
     def test_its_removal_follows_no_link_and_crosses_no_mount(self) -> None:
         c = self.c
         self.deploy("linked")
-        c.bed.exec(1, "mkdir /opt/kept && touch /opt/kept/file && cd /opt/clusterctl/services/linked/instances/0/current/tmp"
+        c.bed.exec(1, "mkdir /opt/kept && touch /opt/kept/file"
+                      " && cd /opt/clusterctl/services/linked/instances/0/current/tmp"
                       f" && ln -s /opt/kept link && mkdir -p a-mount {'deep/' * 300} && mount --bind /opt/kept a-mount")
         self.crash("linked")
         wait_for(lambda: [one.name for one in self.home("linked").glob(".discarded-*/*")] == ["a-mount"],

@@ -24,7 +24,8 @@ class LookupsTest(SharedCluster):
 
     def deploy_client(self, service: str, script: str) -> None:
         self.c.release(service, "1", {"bin/ask": ASK, "bin/run": f'#!/bin/sh\ncd "${{0%/run}}"\n{script}\n'})
-        self.c.manifest(service, f"service: {service}\nplace: {{hosts: [host2]}}\nrun: [bin/run]\nupgrade: {{observe: 0s}}")
+        self.c.manifest(service,
+                        f"service: {service}\nplace: {{hosts: [host2]}}\nrun: [bin/run]\nupgrade: {{observe: 0s}}")
         self.c.run("deploy", service, "1")
         wait_for(lambda: "asked" in self.c.run("logs", service).stdout, what="a lookup")
 
