@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/append.h"
 #include "model/config/master_service.h"
 #include "model/place/rules.h"
 #include "model/reference/key_versions.h"
@@ -34,15 +35,21 @@ struct Resizing {
   const ServiceName& service() const { return manifest().service; }
 };
 
-// It waits for a running rollout, and recovers from an interrupted move.
-Result<Desired> readAtRest(Operation& operation, const ScaleRequest& request) {
+// It waits for a running rollout, recovers from an interrupted move, and finishes an earlier
+// `scale`.
+Result<Desired> readAtRest(Operation& operation, const ScaleRequest& request,
+                           std::vector<InstanceFailure>& failures) {
   const ServiceName& service = request.service;
   CCTL_TRY(Desired desired, readDesired(operation.registers, service));
-  if (!areTargetsKnown(desired) && request.dry_run)
+  const bool lacks_added = std::ranges::any_of(
+      desired.targets.behind, [&](int index) { return awaitsFirstStart(desired, index); });
+  if (request.dry_run) {
     CCTL_CHECK(checkUnlocked(operation, {service}, request.lock_wait));
-  if (!areTargetsKnown(desired) && !request.dry_run) {
-    CCTL_CHECK(
-        lockAndReconcile(operation, service, recoveryPolicy(kScaleAction, request.lock_wait)));
+  } else if (!areTargetsKnown(desired) || lacks_added || !desired.left_on.empty()) {
+    RepairPolicy policy = recoveryPolicy(kScaleAction, request.lock_wait);
+    if (lacks_added) policy.scope.kinds.insert(Wrong::kMissing);
+    CCTL_TRY(Reconciled reconciled, lockAndReconcile(operation, service, policy));
+    failures = std::move(reconciled.failures);
     CCTL_TRY(desired, readDesired(operation.registers, service));
   }
   if (!areTargetsKnown(desired))
@@ -59,10 +66,10 @@ Result<Desired> readAtRest(Operation& operation, const ScaleRequest& request) {
 
 Result<Resizing> resolveResizing(Operation& operation, const ScaleRequest& request) {
   const ServiceName& service = request.service;
-  CCTL_TRY(Desired desired, readAtRest(operation, request));
+  ScaleOutcome outcome;
+  CCTL_TRY(Desired desired, readAtRest(operation, request, outcome.failures));
   CCTL_TRY(RunSetting deployed, deployedSetting(operation, service, deployedTarget(desired)));
   const Manifest& manifest = *deployed.manifest;
-  ScaleOutcome outcome;
   outcome.before = static_cast<int>(desired.placement.size());
   outcome.base = manifest.place.count.value_or(outcome.before);
   outcome.count = request.count.value_or(outcome.base);
@@ -176,7 +183,7 @@ Result<void> removeSurplus(Operation& operation, Lease& lease, const Resizing& r
   Progress progress;
   executeUndo({operation, lease, intent.setting, bestEffort()},
               planOf({ForgetStep{currentGenerations(intent.reachable())}}), progress);
-  outcome.failures = progress.results.late_failures;
+  appendTo(outcome.failures, progress.results.late_failures);
   return {};
 }
 
@@ -184,7 +191,6 @@ Result<ScaleOutcome> shrink(Operation& operation, const ScaleRequest& request,
                             const Resizing& resizing) {
   ScaleOutcome outcome = resizing.outcome;
   if (request.dry_run) {
-    CCTL_CHECK(checkUnlocked(operation, {request.service}, request.lock_wait));
     CCTL_TRY(const Planned planned, planShrinking(operation, request, resizing));
     outcome.removed = planned.intent.instances;
     CCTL_CHECK(predictDependents(operation, planned, outcome.dependants));

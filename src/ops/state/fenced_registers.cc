@@ -2,6 +2,7 @@
 
 #include <array>
 #include <string_view>
+#include <utility>
 
 namespace cctl::ops {
 namespace {
@@ -17,17 +18,26 @@ std::string guardedService(std::string_view key) {
 
 Result<protocol::RegisterWriteReply> FencedRegisters::write(const std::string& key,
                                                             uint64_t expected, JsonText value) {
-  {
-    const std::lock_guard lock(mutex_);
-    const auto lease = leases_.find(guardedService(key));
-    if (lease != leases_.end() && !lease->second->held()) return fail(lease->second->lost());
-  }
-  return behind_.write(key, expected, std::move(value));
+  std::unique_lock lock(mutex_);
+  const auto guard = leases_.find(guardedService(key));
+  Lease* lease = guard == leases_.end() ? nullptr : guard->second;
+  const bool has_other_writer =
+      lease != nullptr &&
+      std::exchange(revisions_.try_emplace(key, expected).first->second, expected) != expected;
+  lock.unlock();
+  if (lease != nullptr && !(has_other_writer ? lease->confirm() : lease->held()))
+    return fail(lease->lost());
+  auto reply = behind_.write(key, expected, std::move(value));
+  lock.lock();
+  if (lease != nullptr && reply && reply->swapped) revisions_[key] = reply->current.revision;
+  return reply;
 }
 
 void FencedRegisters::guard(Lease& lease) {
   const std::lock_guard lock(mutex_);
   leases_[lease.service()] = &lease;
+  std::erase_if(revisions_,
+                [&](const auto& one) { return guardedService(one.first) == lease.service(); });
 }
 
 void FencedRegisters::release(const Lease& lease) {

@@ -119,7 +119,7 @@ class Incident(WithMaster):
         await_calls(instances())
         for client in ("linked", "templated"):
             self.assertEqual(on_call.run("logs", client, "--grep", "FAILED", check=None).stdout, "")
-        history = json.loads(on_call.run("-o", "json", "history", "api").stdout)["changes"]
+        history = json.loads(on_call.run("-o", "json", "history", "api").stdout)["entries"]
         self.assertEqual([one["action"] for one in history if one["by"].startswith("token:on-call")],
                          ["scale", "rollback", "undrain", "drain", "scale"])
 
