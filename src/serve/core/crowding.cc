@@ -22,9 +22,9 @@ Occupancy occupancyForAdvice(const ClusterSummary& summary) {
   return occupancy;
 }
 
-PlaceInput inputOfMove(const ClusterSummary& summary, const Manifest& manifest,
-                       const Occupancy& occupancy) {
-  const ServiceView* view = summary.services.at(manifest.service).view;
+PlaceInput inputOfMove(const ClusterSummary& summary, const Placed& placed,
+                       const Manifest& manifest, const Occupancy& occupancy) {
+  const ServiceView* view = summary.services.at(placed.instance.service).view;
   return {.inventory = *summary.snapshot->inventory,
           .manifest = manifest,
           .occupancy = occupancy,
@@ -60,14 +60,14 @@ std::optional<HostName> findRoom(const ClusterSummary& summary, const Manifest& 
                                  const Placed& placed, const Crowd& crowd) {
   const Inventory& inventory = *summary.snapshot->inventory;
   const Occupancy occupancy = occupancyForAdvice(summary);
-  PlaceInput input = inputOfMove(summary, manifest, occupancy);
+  PlaceInput input = inputOfMove(summary, placed, manifest, occupancy);
   input.avoided = crowd.hosts;
   const Result<HostChoice> choice = findNewHost(input, placed);
   const Manifest* today = inventory.findService(manifest.service);
   if (!choice || today == nullptr) return std::nullopt;
   const HostName& host = choice->placed.host;
   if (!HostChooser(input, {}).hasRoom(host) ||
-      !checkNewHost(inputOfMove(summary, *today, occupancy), placed, host))
+      !checkNewHost(inputOfMove(summary, placed, *today, occupancy), placed, host))
     return std::nullopt;
   return host;
 }
@@ -78,7 +78,7 @@ bool hasOtherHost(const ClusterSummary& summary, const Placed& placed) {
   const Inventory& inventory = *summary.snapshot->inventory;
   const Manifest* manifest = inventory.findService(placed.instance.service);
   return manifest != nullptr &&
-         findNewHost(inputOfMove(summary, *manifest, occupancyForAdvice(summary)), placed)
+         findNewHost(inputOfMove(summary, placed, *manifest, occupancyForAdvice(summary)), placed)
              .has_value();
 }
 
