@@ -175,8 +175,9 @@ void AlertLedger::takeEvent(const AlertInput& input, const ClusterEvent& event) 
       stampedId(fmt::format("{}/{}/{}", event.kind, event.host, instance), event.at);
   if (!state.seen.emplace(id, event.at).second) return;
   const std::string subject = event.index < 0 ? event.service
-                              : is_failover   ? instance
-                                              : fmt::format("{} on {}", instance, event.host);
+                              : kind == LeaderEvent::kFailover
+                                  ? instance
+                                  : fmt::format("{} on {}", instance, event.host);
   const std::string name(leaderEventName(kind));
   const std::vector<std::string> lines = linesToKeep(*input.cluster.inventory, event.last_lines);
   if (kind == LeaderEvent::kCrashLoop || kind == LeaderEvent::kUnhealthy)

@@ -12,8 +12,8 @@ ops::Identity masterIdentity(const Term* term) {
 }
 
 void MasterContext::announce(std::string kind, const HostName& host,
-                             const std::optional<InstanceId>& instance,
-                             const std::string& text) const {
+                             const std::optional<InstanceId>& instance, const std::string& text,
+                             bool is_alert) const {
   const std::string subject = instance ? instance->text() : host.str();
   log(subject.empty() ? text : subject + ": " + text);
   ClusterEvent event;
@@ -25,6 +25,7 @@ void MasterContext::announce(std::string kind, const HostName& host,
     event.index = instance->index;
   }
   event.text = text;
+  event.is_alert = is_alert;
   model.addEvent(std::move(event));
 }
 

@@ -27,9 +27,10 @@ struct MasterContext {
   // Reads the service's registers again after the delay, and acts on what is found.
   std::function<void(const ServiceName&, Millis delay)> revisit;
 
-  // Logs a decision and adds it to the model's events.
+  // Logs a decision and adds it to the model's events. `is_alert` also sends it as the alert
+  // `kind`.
   void announce(std::string kind, const HostName& host, const std::optional<InstanceId>& instance,
-                const std::string& text) const;
+                const std::string& text, bool is_alert = false) const;
 };
 
 // In locks and in the history. `term` is null unless it leads.

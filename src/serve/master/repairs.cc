@@ -308,12 +308,17 @@ void Repairs::report(const InstanceId& first, const Result<ops::Reconciled>& don
   if (!done) return complain({}, first, done.error().message);
   const ops::FailoverOutcome& outcome = done->failover;
   attempts.tried.insert(outcome.given_up.begin(), outcome.given_up.end());
+  // The alert of a move off a down host comes from AlertLedger::reportFailovers(). Both kinds of
+  // alert have the host that the instance has left.
   for (const Move& move : outcome.moved)
-    context_.announce("failover", move.to, move.id,
-                      fmt::format("failed over to {}, because {}", move.to,
-                                  outcome.given_up.contains(move.id)
-                                      ? fmt::format("it kept failing on {}", move.from)
-                                      : fmt::format("{} is down", move.from)));
+    if (outcome.given_up.contains(move.id))
+      context_.announce(
+          "failover", move.from, move.id,
+          fmt::format("failed over to {}, because it kept failing on {}", move.to, move.from),
+          /*is_alert=*/true);
+    else
+      context_.announce("failover", move.to, move.id,
+                        fmt::format("failed over to {}, because {} is down", move.to, move.from));
   for (const ops::InstanceFailure& failure : outcome.failures) {
     complain(failure.host, failure.id, fmt::format("on {}: {}", failure.host, failure.problem));
     // An untried host is worth a try at once.

@@ -49,6 +49,27 @@ alerts:
         self.assertNotIn("private-path", second.log() + self.c.run("registry", "show", "alerts").stdout)
 
 
+class MoveAlertTest(FailureCase):
+    HOSTS = 2
+
+    def test_a_move_after_a_crash_loop_sends_the_failover_alert(self):
+        receiver = self.enterContext(Receiver())
+        self.c.append("cluster.yaml", "groups: {pool: [host1, host2]}\nserve: {down_after: 1m}\n"
+                                      f"alerts: [{{on: [failover], webhook: '{receiver.url}'}}]\n")
+        self.c.manifest("web", json.dumps({
+            "service": "web", "place": {"group": "pool", "count": 2}, "run": ["bin/program"], "failover": True,
+            "restart": {"backoff": "100ms..100ms", "limit": "2 in 10m"}, "upgrade": {"drain": "0s", "observe": "0s"}}))
+        self.c.release("web", "1", {"bin/program": "#!/bin/sh\nuntil [ -e /opt/broken ]; do sleep 0.2; done; exit 1\n"})
+        self.c.run("deploy", "web", "1")
+        [moved] = [name for name, one in self.c.instances("web").items() if one["host"] == "host2"]
+        self.master()
+
+        self.c.bed.exec(2, "touch", "/opt/broken")
+        alert = receiver.await_alert("failover")
+        self.assertEqual((alert["host"], alert["service"], alert["text"]),
+                         ("host2", "web", f"{moved}: failed over to host1, because it kept failing on host2"))
+
+
 class AlertCommandTest(FailureCase):
     HOSTS = 1
 
