@@ -1,6 +1,7 @@
 // One page in headless Chromium, and the checks that the browser tests share.
 import assert from "node:assert/strict";
 import console from "node:console";
+import { join } from "node:path";
 import process from "node:process";
 
 import { launchBrowser, newPage } from "./browser.js";
@@ -46,6 +47,25 @@ export async function checkFitsPhone() {
   const desktop = page.viewportSize();
   await page.setViewportSize({ width: 360, height: 740 });
   await page.waitForFunction(() => globalThis.document.documentElement.scrollWidth <= 360);
+  await page.setViewportSize(desktop);
+}
+
+/** Saves the page, also at phone width, if the variable SCREENSHOTS names a directory. */
+export async function screenshot(name, colorScheme = "light") {
+  const screenshots = process.env.SCREENSHOTS;
+  if (!screenshots) return;
+  await page.emulateMedia({ colorScheme });
+  await page.locator(`html[data-theme=${colorScheme}]`).waitFor();
+  const desktop = page.viewportSize();
+  for (const [suffix, size] of [["", desktop], ["-phone", { width: 360, height: 740 }]]) {
+    await page.setViewportSize(size);
+    await page.evaluate(() => new Promise(globalThis.requestAnimationFrame));
+    await page.waitForFunction(() => !/(^|\s|Loading)…/.test(globalThis.document.body.innerText));
+    // With the option fullPage, the picture can show cells that are loading again.
+    const height = await page.evaluate(() => globalThis.document.documentElement.scrollHeight);
+    if (!(await dialog.count())) await page.setViewportSize({ ...size, height });
+    await page.screenshot({ path: join(screenshots, `${name}${suffix}.png`) });
+  }
   await page.setViewportSize(desktop);
 }
 

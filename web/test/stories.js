@@ -1,7 +1,6 @@
 // What the person on call does. test_dashboard.py causes the faults, and passes the names of the stories
 // as JSON on standard input. Each story starts at the overview.
 import assert from "node:assert/strict";
-import { join } from "node:path";
 import process from "node:process";
 import { json } from "node:stream/consumers";
 
@@ -9,33 +8,16 @@ import axe from "axe-core";
 
 import { logIn } from "./browser.js";
 import {
-  appears, button, card, checkAccessibility, checkFitsPhone, confirm, dialog, link, page, runSteps,
+  appears, button, card, checkAccessibility, checkFitsPhone, confirm, dialog, link, page, runSteps, screenshot,
 } from "./steps.js";
 
 const MOST_CLICKS = 3;
-const { url, token, stories, screenshots } = await json(process.stdin);
+const { url, token, stories } = await json(process.stdin);
 const problemOf = (subject) => card("current problem").getByRole("listitem").filter({ has: link(subject) });
 
 async function openOverview() {
   await page.getByRole("link", { name: /^Overview/ }).click();
   await card("Past problems").waitFor();
-}
-
-async function screenshot(name, colorScheme = "light") {
-  if (!screenshots) return;
-  await page.emulateMedia({ colorScheme });
-  await page.locator(`html[data-theme=${colorScheme}]`).waitFor();
-  const desktop = page.viewportSize();
-  for (const [suffix, size] of [["", desktop], ["-phone", { width: 360, height: 740 }]]) {
-    await page.setViewportSize(size);
-    await page.evaluate(() => new Promise(globalThis.requestAnimationFrame));
-    await page.waitForFunction(() => !/(^|\s|Loading)…/.test(globalThis.document.body.innerText));
-    // With the option fullPage, the picture can show cells that are loading again.
-    const height = await page.evaluate(() => globalThis.document.documentElement.scrollHeight);
-    if (!(await dialog.count())) await page.setViewportSize({ ...size, height });
-    await page.screenshot({ path: join(screenshots, `${name}${suffix}.png`) });
-  }
-  await page.setViewportSize(desktop);
 }
 
 /** `story` must start the fix. The browser counts its clicks. */

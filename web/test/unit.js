@@ -151,3 +151,12 @@ test("a note repeats neither the status text nor the last backup", () => {
   assert.equal(lib.ownNote({ note: "says: ready; idle" }), "");
   assert.equal(lib.ownNote({ note: "last backup at 2026-01-01T00:00:00Z; not limited; says: ready" }), "not limited");
 });
+
+test("the command for a core names the file only if a shell would take it as one word", () => {
+  const commandOf = (exit) => lib.fetchCoreCommand("web/0", exit);
+  assert.equal(commandOf({ signal: 11 }), "");
+  assert.equal(commandOf({ core: true, core_file: "/c/core.1.2" }), "clusterctl cores web/0 --fetch . --core core.1.2");
+  for (const path of [undefined, "/c/two words"]) {
+    assert.equal(commandOf({ core: true, core_file: path }), "clusterctl cores web/0 --fetch .");
+  }
+});

@@ -102,6 +102,21 @@ Json usageSample(const std::vector<double>& values, bool is_of_instance) {
   return sample;
 }
 
+Json latestUsageJson(const Placed& placed,
+                     const std::map<HostName, protocol::UsageReply>& by_host) {
+  Json json = {{"instance", placed.instance.text()},
+               {"host", placed.host.str()},
+               {"cpu", nullptr},
+               {"memory", nullptr}};
+  const auto reply = by_host.find(placed.host);
+  if (reply == by_host.end()) return json;
+  for (const protocol::InstanceUsage& usage : reply->second.instances)
+    if (usage.instance.service == placed.instance.service.str() &&
+        usage.instance.index == placed.instance.index && !usage.points.empty())
+      json.update({{"cpu", usage.points.back().cpu}, {"memory", usage.points.back().memory}});
+  return json;
+}
+
 Json trafficSample(const std::vector<double>& values) {
   const protocol::Traffic rate{values[0], values[1], values[2], values[3]};
   const std::optional<double> seconds = rate.responseSeconds();
@@ -135,6 +150,30 @@ Answer getUsage(const Call& call) {
                 [&](const auto& values) { return usageSample(values, is_of_instance); });
   json["host"] = name.str();
   return jsonResponse(json);
+}
+
+// It has the rows of getInstances(), and asks only the hosts of the requested page.
+Answer getLatestUsage(const Call& call) {
+  CCTL_CHECK(call.checkFilteredNames());
+  const auto summary = call.api.summaries.current();
+  Page page(call.filter);
+  Placement listed;
+  SurveyedHosts hosts;
+  for (const auto& [name, service] : summary->services)
+    for (const InstanceRow& row : service.rows)
+      if (call.filter.covers(name.str(), row.host) && page.wantsNext()) {
+        listed.push_back({{name, row.index}, HostName(std::string(row.host))});
+        hosts.insert(listed.back().host);
+      }
+  const protocol::UsageRequest request{call.filter.service ? call.filter.service->str() : "",
+                                       std::nullopt, false};
+  const auto ask = [&](ops::ShimClient& shim, Deadline deadline) {
+    return shim.call<protocol::UsageReply>(request, deadline, &call.gone);
+  };
+  CCTL_TRY(const auto by_host,
+           surveyHosts<protocol::UsageReply>(call, *summary->snapshot, ask, hosts));
+  for (const Placed& placed : listed) page.add(latestUsageJson(placed, by_host));
+  return page.response("instances");
 }
 
 Answer getTraffic(const Call& call) {

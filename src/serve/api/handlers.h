@@ -148,6 +148,7 @@ Answer putRelease(const Call& call);
 // host_routes.cc: answered by requests to shims
 Answer getReleases(const Call& call);
 Answer getUsage(const Call& call);
+Answer getLatestUsage(const Call& call);
 Answer getLinks(const Call& call);
 Answer getTraffic(const Call& call);
 Answer getMetrics(const Call& call);

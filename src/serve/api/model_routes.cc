@@ -5,7 +5,11 @@
 
 #include "base/version.h"
 #include "model/config/dependency_graph.h"
+#include "model/config/master_service.h"
 #include "model/core/node_set.h"
+#include "ops/plan/scaling.h"
+#include "ops/plan/serving.h"
+#include "ops/plan/targets.h"
 #include "serve/api/handlers.h"
 #include "serve/api/timeline.h"
 #include "serve/api/token_advice.h"
@@ -121,10 +125,13 @@ Json cellsJson(const ServiceSummary& service, size_t most) {
       if (room_for_ready == 0) continue;
       --room_for_ready;
     }
-    cells.push_back({{"index", row.index},
-                     {"host", row.host},
-                     {"condition", conditionName(row.condition)},
-                     {"serving", service.is_job ? Json() : Json(row.serves)}});
+    cells.push_back(
+        {{"index", row.index},
+         {"host", row.host},
+         {"condition", conditionName(row.condition)},
+         {"serving", service.is_job ? Json() : Json(row.serves)},
+         {"drained", service.view != nullptr &&
+                         ops::isDrained(service.view->endpoints.endpoints, row.index)}});
   }
   return cells;
 }
@@ -203,6 +210,7 @@ Json serviceJson(const ClusterSnapshot& snapshot, const ServiceName& name,
       {"last_good", desired.last_good},
       {"rolling_to", desired.rolling_to},
       {"rollout", rolloutJson(service)},
+      {"scale", ops::scaleJson(desired.scale)},
       {"desired", service.desired},
       {"ready", service.ready},
       {"serving", service.is_job ? Json() : Json(service.serving)},
@@ -214,6 +222,25 @@ Json serviceJson(const ClusterSnapshot& snapshot, const ServiceName& name,
       {"cells", cellsJson(service, static_cast<size_t>(cells))},
       {"depends_on", manifest != nullptr ? serviceNamesJson(manifest->depends_on) : Json::array()},
       {"dependants", serviceNamesJson(directDependants(inventory.services, name))}};
+}
+
+// The actions that only some services allow, or only at some times. Their dry runs check the rest.
+Json allowedActionsJson(const ClusterSnapshot& snapshot, const ServiceName& name,
+                        const ServiceSummary& service) {
+  Json allowed = Json::array();
+  if (service.view == nullptr || snapshot.inventory->findService(name) == nullptr) return allowed;
+  const Manifest& manifest = *snapshot.manifestOf(name);
+  const ops::Desired& desired = service.view->desired;
+  const int smallest_count = manifest.upgrade.min_serving + 1;
+  if (!desired.spec_digest.empty() && ops::areTargetsKnown(desired) &&
+      ops::whyNotScalable(*snapshot.inventory, manifest, smallest_count).empty())
+    allowed.push_back("scale");
+  if (!manifest.isJob() && !manifest.isReplicaSet()) allowed.push_back("drain");
+  const ops::OpenChange open = ops::openChangeOf(desired);
+  if (open.kind == ops::OpenKind::kDeploy && !desired.good.empty() &&
+      !(open.record && open.record->moves_data) && !isInterrupted(snapshot, name))
+    allowed.push_back("interrupt");
+  return allowed;
 }
 
 bool isListed(const Filter& filter, const ServiceName& name, const ServiceSummary& service) {
@@ -244,10 +271,18 @@ std::map<std::string_view, HostUse> hostLoads(const ClusterSummary& summary) {
   return loads;
 }
 
+bool hasInstalledMaster(const ClusterSnapshot& snapshot, const HostName& host) {
+  const auto masters = snapshot.services.find(ServiceName(kMasterService));
+  return masters != snapshot.services.end() &&
+         std::ranges::any_of(masters->second->desired.placement,
+                             [&](const auto& placed) { return placed.second == host.str(); });
+}
+
 Json hostJson(const ClusterSnapshot& snapshot, const HostView& host, const HostUse& load,
               const Capacity& capacity) {
   const Host& configured = snapshot.inventory->hosts.at(host.name);
   const std::vector<HostName>& members = snapshot.master.registry_members;
+  const bool has_master = hasInstalledMaster(snapshot, host.name);
   Json json = {
       {"host", host.name.str()},
       {"state", hostStateName(host.state)},
@@ -257,6 +292,8 @@ Json hostJson(const ClusterSnapshot& snapshot, const HostView& host, const HostU
       {"address", host.address},
       {"shim_version", host.shim_version},
       {"registry_member", std::find(members.begin(), members.end(), host.name) != members.end()},
+      {"master", has_master},
+      {"leader", has_master && snapshot.master.leader == host.name.str()},
       {"labels", configured.labels},
       {"groups", configured.groups},
       {"instances", load.instances},
@@ -362,6 +399,7 @@ Answer getService(const Call& call) {
   const auto found = summary->services.find(ServiceName(call.captures[0]));
   if (found == summary->services.end()) return fail(noSuchService(call.captures[0]));
   Json json = serviceJson(*summary->snapshot, found->first, found->second, cells);
+  json["allows"] = allowedActionsJson(*summary->snapshot, found->first, found->second);
   json["format"] = 1;
   return jsonResponse(json);
 }

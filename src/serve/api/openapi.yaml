@@ -265,6 +265,17 @@ paths:
       responses:
         "200": {description: The samples, content: {application/json: {schema: {$ref: "#/components/schemas/Usage"}}}}
         default: {$ref: "#/components/responses/Error"}
+  /api/v1/usage/latest:
+    get:
+      summary: The latest sample of CPU and memory for each row of /api/v1/instances
+      parameters:
+        - $ref: "#/components/parameters/service"
+        - $ref: "#/components/parameters/host"
+        - $ref: "#/components/parameters/offset"
+        - $ref: "#/components/parameters/limit"
+      responses:
+        "200": {description: A page, content: {application/json: {schema: {$ref: "#/components/schemas/LatestUsagePage"}}}}
+        default: {$ref: "#/components/responses/Error"}
   /api/v1/traffic:
     get:
       summary: Requests through the ingress, summed over the proxies that answer
@@ -679,6 +690,7 @@ components:
         exit_status: {type: [integer, "null"]}
         signal: {type: [integer, "null"]}
         core: {type: boolean}
+        core_file: {type: string, description: "The path of the core on the host, if the shim has kept it"}
         stopped_for: {type: string}
         uptime: {type: integer}
         last_lines: {type: array, items: {type: string}}
@@ -696,6 +708,7 @@ components:
         state: {$ref: "#/components/schemas/State"}
         condition: {$ref: "#/components/schemas/Condition", description: Only in /api/v1/instances}
         serving: {type: [boolean, "null"], description: "Ready, published, and without a lapse of its readiness check; null for a job"}
+        drained: {type: boolean, description: An operator has taken it out of traffic}
         current: {type: boolean}
         wanted: {type: boolean}
         pid: {type: [integer, "null"]}
@@ -740,8 +753,17 @@ components:
           type: object
           additionalProperties:
             type: object
-            properties: {version: {type: string}, last_good: {type: string}, rolling_to: {type: string}}
+            properties:
+              version: {type: string}
+              last_good: {type: string}
+              rolling_to: {type: string}
+              scale: {$ref: "#/components/schemas/Scale"}
         registry: {type: [string, "null"], description: Why the registry could not be read}
+    Scale:
+      type: [object, "null"]
+      description: The count that the action scale has set. Null while the manifest's count applies.
+      required: [count, manifest_count, by]
+      properties: {count: {type: integer}, manifest_count: {type: integer}, by: {type: string}}
     Service:
       type: object
       required: [service, health, version, last_good, rolling_to, rollout, desired, ready, conditions, versions, cells,
@@ -757,7 +779,12 @@ components:
           type: [object, "null"]
           required: [to, by, done, total]
           properties: {to: {type: string}, by: {type: string}, done: {type: integer}, total: {type: integer}}
-        desired: {type: integer, description: Instances that should run}
+        scale: {$ref: "#/components/schemas/Scale"}
+        allows:
+          type: array
+          items: {enum: [scale, drain, interrupt]}
+          description: Only in /api/v1/services/NAME. Those of these actions that the service allows now, whatever the token's role.
+        desired: {type: integer, description: "Instances that should run, without the drained ones"}
         ready: {type: integer}
         serving: {type: [integer, "null"], description: Instances that serve; null for a job}
         conditions: {$ref: "#/components/schemas/Counts", description: "Instances by Condition, without zeros"}
@@ -774,6 +801,7 @@ components:
               host: {type: string}
               condition: {$ref: "#/components/schemas/Condition"}
               serving: {type: [boolean, "null"]}
+              drained: {type: boolean}
         depends_on: {type: array, items: {type: string}}
         dependants: {type: array, items: {type: string}}
         backup:
@@ -840,6 +868,8 @@ components:
         address: {type: string}
         shim_version: {type: string}
         registry_member: {type: boolean}
+        master: {type: boolean, description: A master is installed on it}
+        leader: {type: boolean, description: That master leads}
         labels: {type: object, additionalProperties: {type: string}}
         groups: {type: array, items: {type: string}}
         instances: {type: integer}
@@ -1000,6 +1030,21 @@ components:
             disk_used: {$ref: "#/components/schemas/Series"}
             net_received: {$ref: "#/components/schemas/Series", description: Bytes per second}
             net_sent: {$ref: "#/components/schemas/Series", description: Bytes per second}
+    LatestUsagePage:
+      allOf: [{$ref: "#/components/schemas/Page"}]
+      required: [instances]
+      properties:
+        instances:
+          type: array
+          items:
+            type: object
+            description: The figures are null if the instance did not run at the latest sample, or its host does not answer.
+            required: [instance, host, cpu, memory]
+            properties:
+              instance: {type: string}
+              host: {type: string}
+              cpu: {type: [number, "null"], description: CPUs in use by all its processes}
+              memory: {type: [integer, "null"], description: Their resident bytes}
     Traffic:
       type: object
       required: [format, time, series]

@@ -39,6 +39,8 @@ std::span<const Route> allRoutes() {
        true},
       {"GET", "/api/v1/alerts", kRead, getAlerts, "", true},
       {"GET", "/api/v1/usage", kRead, getUsage, "service index host since", true, kFilter},
+      {"GET", "/api/v1/usage/latest", kRead, getLatestUsage, "service host offset limit", true,
+       kFilter},
       {"GET", "/api/v1/traffic", kRead, getTraffic, "service route since", true, kFilter},
       {"GET", "/api/v1/links", kRead, getLinks, "service q offset limit", true, kFilter},
       {"GET", "/api/v1/services/*/releases", kRead, getReleases, "", true, kPath},

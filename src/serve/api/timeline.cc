@@ -46,6 +46,19 @@ NotableKind classifyEvent(const ClusterEvent& event) {
   return {"", event.service.empty() ? "host" : "instance", Importance::kRoutine};
 }
 
+// "deploy 1.0 → 1.1". If no version says what was done, the command does: "scale api 8".
+std::string changeSummary(const ops::ChangeRecord& change) {
+  constexpr std::string_view kProgram = "clusterctl ";
+  if ((change.action == "scale" || change.action.ends_with("drain")) &&
+      change.command.starts_with(kProgram))
+    return change.command.substr(kProgram.size());
+  std::string text = change.action;
+  if (!change.to.empty() && !change.from.empty() && change.from != change.to)
+    text += fmt::format(" {} →", change.from);
+  if (!change.to.empty()) text += " " + change.to;
+  return text;
+}
+
 }  // namespace
 
 Importance importanceOf(const ClusterEvent& event) { return classifyEvent(event).importance; }
@@ -70,10 +83,7 @@ TimelineEntry timelineEntryOf(const ClusterEvent& event) {
 
 TimelineEntry timelineEntryOf(const ops::HistoryEntry& entry) {
   const ops::ChangeRecord& change = entry.change;
-  std::string text = change.action;
-  if (!change.to.empty() && !change.from.empty() && change.from != change.to)
-    text += fmt::format(" {} →", change.from);
-  if (!change.to.empty()) text += " " + change.to;
+  std::string text = changeSummary(change);
   text += fmt::format(" by {}: {}", change.identity.text(), ops::endingName(entry.end.ending));
   const std::string& detail = entry.end.detail;
   if (!detail.empty()) text += "; " + detail.substr(0, detail.find('\n'));

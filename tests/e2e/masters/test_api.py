@@ -99,6 +99,7 @@ class Api(SharedCluster):
         for subject in ({"service": "web", "index": 0}, {"host": host}):
             self.assertIn("a line on stderr", [line["text"] for line in self.m.get("logs", **subject)["lines"]])
             self.assertGreater(wait_for(lambda: self.m.get("usage", **subject)["series"].get("memory"))[-1], 0)
+        self.assertGreater(wait_for(lambda: self.m.get("usage/latest", service="web")["instances"][0]["memory"]), 0)
         for path in ("status?service=nope", "history?service=nope", "logs?host=nope", "services/nope", "operations/1"):
             self.m.request("GET", f"/api/v1/{path}", check=404)
 

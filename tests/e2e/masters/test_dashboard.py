@@ -51,6 +51,23 @@ upgrade: {{drain: 0s, observe: 1s}}
 {keys}
 """
 
+# In version 2, the second instance never becomes ready, so its rollout lasts.
+INCIDENT_PROGRAM = """#!/usr/bin/python3 -S
+import os, signal, socket
+if os.environ["CLUSTERCTL_VERSION"] == "1" or os.environ["CLUSTERCTL_INSTANCE"] == "api/0":
+    notify = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
+    notify.sendto(b"READY=1", os.environ["NOTIFY_SOCKET"].replace("@", "\\0", 1))
+signal.pause()
+"""
+
+INCIDENT_MANIFEST = """
+service: {service}
+run: [bin/program]
+health: {{ready: {{notify: true}}, start_timeout: 10m}}
+upgrade: {{drain: 0s, observe: 0s}}
+{keys}
+"""
+
 
 @needs_node
 class DashboardUnitTest(unittest.TestCase):
@@ -100,6 +117,52 @@ class DashboardTest(BrowserTest):
 
 
 @needs_node
+class IncidentPageTest(BrowserTest):
+    HOSTS = 2
+    OPTIONS = {"user": "root"}  # sudo would set the hard limit of cores to 0
+
+    def test_operator_scales_drains_and_interrupts(self):
+        c = self.c
+        c.append("cluster.yaml", "registry: {hosts: [host1]}\ngroups: {pool: [host1, host2]}\n"
+                                 "serve: {down_after: 1m}\n")
+        for service, keys in (("api", "place: {group: pool, count: 2}\nports: {main: auto}"),
+                              ("pinned", "place: {hosts: [host2]}\nlimits: {core: unlimited}")):
+            c.manifest(service, INCIDENT_MANIFEST.format(service=service, keys=keys))
+            c.release(service, "1", {"bin/program": INCIDENT_PROGRAM})
+            c.run("deploy", service, "1")
+        c.release("api", "2", {"bin/program": INCIDENT_PROGRAM + "# 2\n"})
+        token = c.run("token", "add", "on-call", "--role", "operate").stdout.strip()
+        master = self.enterContext(Master(c))
+        core_pattern = Path("/proc/sys/kernel/core_pattern").read_text()
+
+        done = run_script("incident.js", {
+            "url": master.url,
+            "token": token,
+            "readToken": master.token("read"),
+            "cli": {"command": c.command(), "environment": c.environment()},
+            "keepsCores": "/" not in core_pattern and core_pattern[0] not in "|@",
+        })
+        self.assertEqual(done.returncode, 0, f"{done.stdout}\n--- master\n{master.log()}")
+
+        self.assertEqual([(one["version"], one["serving"]) for one in c.instances("api").values()], [("1", True)] * 2)
+        self.assertEqual([entry["action"] for entry in c.json("history", "api")["entries"]
+                          if entry["who"].startswith("token:on-call")],
+                         ["scale", "drain", "undrain", "scale", "rollback"])
+
+        # A deploy token reads the figures of its own service only.
+        limited = c.run("token", "add", "pipeline", "--role", "deploy", "--service", "api").stdout.strip()
+        for query in "", "?service=pinned", "?host=host2":
+            master.request("GET", f"/api/v1/usage/latest{query}", token=limited, check=403)
+        own = master.request("GET", "/api/v1/usage/latest?service=api&offset=1", token=limited, check=200).json
+        self.assertEqual((own["total"], [one["instance"] for one in own["instances"]]), (2, ["api/1"]))
+
+        master.stop()
+        wait_for(lambda: c.json("registry", "show", "leader")["value"]["name"] == "host1", what="the installed master")
+        follower = self.enterContext(Master(c))
+        wait_for(lambda: follower.get("hosts/host1")["leader"], what="the mark of the leader")
+
+
+@needs_node
 class OnCallTest(BrowserTest):
     """With SCREENSHOTS=DIRECTORY, it saves the images of docs/dashboard.md and others there."""
 
@@ -128,8 +191,7 @@ class OnCallTest(BrowserTest):
         return load([self.c.bed.addr(1)], site)
 
     def follow(self, *stories):
-        done = run_script("stories.js", {"url": self.master.url, "token": self.token, "stories": stories,
-                                         "screenshots": os.environ.get("SCREENSHOTS")})
+        done = run_script("stories.js", {"url": self.master.url, "token": self.token, "stories": stories})
         self.assertEqual(done.returncode, 0, f"{done.stdout}\n--- master\n{self.master.log()}")
 
     def states(self, service):

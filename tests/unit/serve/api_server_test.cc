@@ -291,7 +291,7 @@ TEST_CASE_FIXTURE(ApiWithDeployToken,
   }
   CHECK(fmt::format("{}", fmt::join(allowed, " ")) ==
         "instances services/* services/*/settings endpoints status history events logs usage "
-        "traffic links services/*/releases services/*/* operations operations/* "
+        "usage/latest traffic links services/*/releases services/*/* operations operations/* "
         "operations/*/cancel commands services/*/releases/*");
   CHECK(sendAs(deploy, "POST", "/api/v1/services/web/migrate?index=0").status == 403);
 }

@@ -10,6 +10,7 @@ export type Field =
   | { type: "flag"; key: string; label: string }
   | { type: "version"; key: "version"; service: string; onlyGood: boolean }
   | { type: "host"; key: "to" }
+  | { type: "count"; key: "count" }
   | { type: "duration"; key: "duration"; endless?: string };
 
 export interface Action {
@@ -40,6 +41,7 @@ export type Dialog =
 export const dialog = new Store<Dialog | null>(null);
 
 const SKIP_UNREACHABLE: Field = { type: "flag", key: "skip_unreachable", label: "Skip unreachable hosts" };
+const ALLOW_DEGRADED: Field = { type: "flag", key: "allow_degraded", label: "Accept that too few instances serve" };
 
 function serviceAction(verb: string, name: string, service: string, index?: number): Action {
   return {
@@ -79,6 +81,47 @@ export function deploy(service: string, version?: string): Action {
 export function rollBack(service: string): Action {
   const fields: Field[] = [{ type: "version", key: "version", service, onlyGood: true }, SKIP_UNREACHABLE];
   return { ...serviceAction("Roll back", "rollback", service), fields };
+}
+
+export function interruptAndRollBack(service: string): Action {
+  return {
+    ...serviceAction("Interrupt and roll back", "rollback", service),
+    options: { interrupt: true },
+    effect: "The running rollout ends at once, and the command that started it fails.",
+    dangerous: true,
+  };
+}
+
+export function scale(service: string, count: number): Action {
+  return {
+    ...serviceAction("Scale", "scale", service),
+    options: { count },
+    fields: [{ type: "count", key: "count" }, ALLOW_DEGRADED, SKIP_UNREACHABLE],
+    effect: "The count lasts through deploys and rollbacks, until you reset it or apply another count in the manifest.",
+  };
+}
+
+export function resetScale(service: string): Action {
+  return {
+    ...serviceAction("Reset", "scale", service),
+    title: `Reset the count of ${service}`,
+    options: { reset: true },
+    fields: [ALLOW_DEGRADED, SKIP_UNREACHABLE],
+    effect: "The count of the manifest applies again.",
+  };
+}
+
+export function drainInstance(service: string, index: number): Action {
+  return {
+    ...serviceAction("Drain", "drain", service, index),
+    fields: [ALLOW_DEGRADED, SKIP_UNREACHABLE],
+    effect: "The process keeps running, but gets no traffic until you undrain it.",
+  };
+}
+
+export function undrainInstance(service: string, index: number): Action {
+  const effect = "The instance gets traffic again once it is ready.";
+  return { ...serviceAction("Undrain", "undrain", service, index), fields: [], effect };
 }
 
 export function migrate(service: string, index: number): Action {

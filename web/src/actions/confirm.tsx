@@ -8,7 +8,7 @@ import { Checkbox } from "../components/controls";
 import { Callout } from "../components/layout";
 import { wentThrough } from "../lib/exits";
 import { type Action, dialog, type Options, titleOf } from "./action";
-import { OptionField } from "./fields";
+import { isRequired, OptionField } from "./fields";
 import { downtimeOf, Plan } from "./plan";
 
 async function dryRun(path: string, options: Options, signal: AbortSignal): Promise<Operation> {
@@ -40,7 +40,7 @@ export function Confirmation({ action, onClose }: { action: Action; onClose: () 
   const [reason, setReason] = useState("");
   const [consents, setConsents] = useState(!action.loss);
   const [submission, setSubmission] = useState<{ pending?: boolean; error?: string }>({});
-  const complete = action.fields.every((field) => field.type !== "version" || field.onlyGood || options.version);
+  const complete = action.fields.every((field) => !isRequired(field) || options[field.key]);
   const { data: planned, error } = useDryRun(action.path, options, complete);
   // If the answer is lost and the user confirms again, the master returns the first operation.
   const idempotencyKey = useMemo(() => crypto.getRandomValues(new Uint32Array(4)).join("-"), [options, reason]);

@@ -69,6 +69,19 @@ function DurationField({ endless, value, onChange }: ChoiceProps & { endless?: s
   );
 }
 
+function CountField({ value, onChange }: ChoiceProps) {
+  return (
+    <label class="field">
+      Instances
+      <input type="number" min={1} required value={value} onInput={(event) => onChange(event.currentTarget.value)} />
+    </label>
+  );
+}
+
+export function isRequired(field: Field): boolean {
+  return field.type === "count" || (field.type === "version" && !field.onlyGood);
+}
+
 interface FieldProps {
   field: Field;
   options: Options;
@@ -85,6 +98,8 @@ export function OptionField({ field, options, onChange }: FieldProps) {
       return <VersionField {...field} value={String(value ?? "")} onChange={set} />;
     case "duration":
       return <DurationField endless={field.endless} value={String(value ?? "")} onChange={set} />;
+    case "count":
+      return <CountField value={String(value ?? "")} onChange={set} />;
     case "host":
       return <HostField value={String(value ?? "")} onChange={set} />;
   }

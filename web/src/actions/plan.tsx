@@ -13,6 +13,8 @@ function stepsOf(verb: string, result: OperationResult): string[] {
   return [
     ...(result.changes ?? []),
     ...(result.selected ?? []).map(({ instance, host }) => `${verb} ${instance} on ${host}`),
+    ...(result.added ?? []).map(({ instance, host }) => `Add ${instance} on ${host}`),
+    ...(result.removed ?? []).map(({ instance, host }) => `Remove ${instance} on ${host}`),
     ...(result.started ?? []).map((instance) => `Start ${instance}`),
     ...moves.map(({ instance, from, to }) => `Move ${instance} from ${from} to ${to}`),
     ...(result.stopped ?? []).map((instance) => `Stop ${instance}`),
@@ -40,6 +42,8 @@ export function Plan({ action, dryRun }: { action: Action; dryRun: Operation }) 
   const warnings = dryRun.progress?.filter(({ kind }) => kind === "warning") ?? [];
   const succeeded = wentThrough(dryRun);
   const stops = action.path.endsWith("/stop");
+  // The previous version of an unfinished rollout is the one to which it returns.
+  const origin = action.options.interrupt ? "Back to" : `${result.previous_version || "Not deployed"} →`;
   const notes = [...notesOf(result), ...(succeeded && action.effect ? [action.effect] : [])];
   return (
     <>
@@ -52,7 +56,7 @@ export function Plan({ action, dryRun }: { action: Action; dryRun: Operation }) 
         </Callout>
       ))}
       {succeeded && result.version && (
-        <p class="versions">{result.previous_version || "Not deployed"} → <strong>{result.version}</strong></p>
+        <p class="versions">{origin} <strong>{result.version}</strong></p>
       )}
       {Boolean(result.settings?.length) && <p>Settings that change: {result.settings?.join(", ")}</p>}
       {result.already_undone && <p>This change has already been undone.</p>}

@@ -101,6 +101,7 @@ export interface Exit {
   exit_status?: number | null;
   signal?: number | null;
   core?: boolean;
+  core_file?: string;
   stopped_for?: string;
   uptime?: number;
   last_lines?: string[];
@@ -142,6 +143,7 @@ export interface Instance {
   condition: Condition;
   /** Null for a job. */
   serving: boolean | null;
+  drained: boolean;
   current?: boolean;
   pid: number | null;
   since: string;
@@ -156,11 +158,19 @@ export interface Instance {
   job?: { next_run?: string; last_run?: { started: string; result: string } } | null;
 }
 
+export interface LatestUsage {
+  instance: string;
+  host: string;
+  cpu: number | null;
+  memory: number | null;
+}
+
 export interface Cell {
   index: number;
   host: string;
   condition: Condition;
   serving: boolean | null;
+  drained: boolean;
 }
 
 export interface Service {
@@ -170,6 +180,9 @@ export interface Service {
   version: string;
   last_good: string;
   rollout: { to: string; by: string; done: number; total: number } | null;
+  scale: { count: number; manifest_count: number; by: string } | null;
+  /** Missing in the list of services. */
+  allows?: ("scale" | "drain" | "interrupt")[];
   desired: number;
   ready: number;
   serving: number | null;
@@ -220,6 +233,8 @@ export interface Host {
   address: string;
   shim_version: string;
   registry_member: boolean;
+  master: boolean;
+  leader: boolean;
   labels: Record<string, string>;
   groups: string[];
   instances: number;
@@ -248,6 +263,7 @@ export interface HistoryEntry {
   from: string;
   to: string;
   who: string;
+  command: string;
   began: string;
   ended: string;
   outcome: "done" | "failed" | "rolled-back" | "partial" | "interrupted";
@@ -326,6 +342,9 @@ export interface OperationResult extends Effects {
   change?: string | null;
   settings?: string[];
   already_undone?: boolean;
+  /** Of a change of the count. */
+  added?: { instance: string; host: string }[];
+  removed?: { instance: string; host: string }[];
   selected?: { instance: string; host: string }[];
   services?: ({ moves: { instance: string; from: string; to: string }[] } & Effects)[];
   stuck?: { why: string }[];

@@ -2,22 +2,27 @@
 import { url } from "../api/client";
 import { useResource } from "../api/resource";
 import type { Exit, Failure, HistoryEntry, JournalEvent } from "../api/types";
-import { exitText, failuresAmong } from "../lib/exits";
+import { exitText, failuresAmong, fetchCoreCommand } from "../lib/exits";
 import { plural } from "../lib/format";
 import { href } from "../lib/route";
+import { Command } from "./command";
 import { Callout, Loaded } from "./layout";
 
 const FAILURES_SHOWN = 3;
 const CLOCK_SLACK_MS = 2000; // the history has the operator's times, and a journal those of its host
 
-export function ExitOutput({ exit, name }: { exit: Exit; name: string }) {
+export function ExitOutput({ instance, exit, name }: { instance: string; exit: Exit; name: string }) {
+  const fetchCore = fetchCoreCommand(instance, exit);
   return (
-    // The reversed column starts scrolled to the last line.
-    <div class="output last-output" tabIndex={0} role="group" aria-label={name}>
-      {exit.last_lines?.length
-        ? <pre>{exit.last_lines.join("\n")}</pre>
-        : <p class="muted">The process wrote nothing.</p>}
-    </div>
+    <>
+      {/* The reversed column starts scrolled to the last line. */}
+      <div class="output last-output" tabIndex={0} role="group" aria-label={name}>
+        {exit.last_lines?.length
+          ? <pre>{exit.last_lines.join("\n")}</pre>
+          : <p class="muted">The process wrote nothing.</p>}
+      </div>
+      {fetchCore && <p class="fetch-core"><Command intro="Fetch the core (needs SSH):" command={fetchCore} /></p>}
+    </>
   );
 }
 
@@ -31,7 +36,7 @@ export function Failures({ failures, cause }: { failures: Failure[]; cause?: str
             ? exit && <h3>Last output of {instance}</h3>
             : <p><strong>{instance}</strong> on {host}: {problem || (exit && exitText(exit))}</p>}
           {answer && !problem.includes(answer) && <p class="muted">Health check: {answer}</p>}
-          {exit && <ExitOutput exit={exit} name={`Last output of ${instance} on ${host}`} />}
+          {exit && <ExitOutput instance={instance} exit={exit} name={`Last output of ${instance} on ${host}`} />}
         </div>
       ))}
       {failures.length > FAILURES_SHOWN && (

@@ -2,8 +2,8 @@
 import { url } from "../api/client";
 import { anyChange } from "../api/live";
 import { useResource } from "../api/resource";
-import type { Instance, Page } from "../api/types";
-import { bytes, integer, ownNote } from "../lib/format";
+import type { Instance, LatestUsage, Page } from "../api/types";
+import { bytes, integer, ownNote, percent } from "../lib/format";
 import { useOffset } from "../lib/route";
 import { Pager } from "./controls";
 import { Card, Empty, Loaded } from "./layout";
@@ -12,6 +12,7 @@ import { Status, statusOf } from "./status";
 import { Age, HostLink, LastOutputLink, SubjectLink } from "./values";
 
 const PAGE_SIZE = 50;
+const USAGE_REFRESH = { everyMs: 10_000 }; // new samples are not announced
 
 export function portsText({ ports }: Instance): string {
   return Object.entries(ports).map(([name, port]) => `${name} ${port}`).join(", ");
@@ -29,18 +30,23 @@ export function LastBackup({ backup: { last, failure, ...proofs } }: { backup: I
 
 interface RowProps {
   instance: Instance;
+  usage?: LatestUsage;
   showHost: boolean;
   showBackup: boolean;
 }
 
-function InstanceRow({ instance, showHost, showBackup }: RowProps) {
+function InstanceRow({ instance, usage, showHost, showBackup }: RowProps) {
   const { service, index, condition } = instance;
+  // A sample covers all generations on the host, so only one row shows it.
+  const { cpu = null, memory = null } = instance.current && instance.pid !== null ? usage ?? {} : {};
   return (
     <tr>
       <th scope="row"><SubjectLink of={instance} /></th>
       <td><Status of={statusOf(instance)} />{instance.role && <span class="muted"> {instance.role}</span>}</td>
       {showHost && <td><HostLink host={instance.host} /></td>}
       <td>{instance.version}</td>
+      <td class="number">{cpu !== null && percent(cpu)}</td>
+      <td class="optional number">{memory !== null && bytes(memory)}</td>
       {showBackup && (
         <td>{instance.backup && instance.role !== "standby" && <LastBackup backup={instance.backup} />}</td>
       )}
@@ -57,8 +63,11 @@ function InstanceRow({ instance, showHost, showBackup }: RowProps) {
 
 export function InstanceTable(filter: { service?: string; host?: string }) {
   const [offset, setOffset] = useOffset();
-  const instances = useResource<Page<"instances", Instance>>(
-    url("instances", { ...filter, offset, limit: PAGE_SIZE }), { on: anyChange });
+  const rows = { ...filter, offset, limit: PAGE_SIZE };
+  const instances = useResource<Page<"instances", Instance>>(url("instances", rows), { on: anyChange });
+  const usage = useResource<Page<"instances", LatestUsage>>(url("usage/latest", rows), USAGE_REFRESH);
+  const usageOf = ({ instance, host }: Instance) =>
+    usage.error ? undefined : usage.data?.instances.find((one) => one.instance === instance && one.host === host);
   const showHost = !filter.host;
   const showBackup = instances.data?.instances.some((one) => one.backup) ?? false;
   return (
@@ -74,6 +83,8 @@ export function InstanceTable(filter: { service?: string; host?: string }) {
                     <th>State</th>
                     {showHost && <th>Host</th>}
                     <th>Version</th>
+                    <th class="number" title="100% is one CPU">CPU</th>
+                    <th class="optional number">Memory</th>
                     {showBackup && <th>Last backup</th>}
                     <th class="optional">Ports</th>
                     <th class="optional number">Restarts</th>
@@ -84,7 +95,7 @@ export function InstanceTable(filter: { service?: string; host?: string }) {
                 <tbody>
                   {page.instances.map((one) => (
                     <InstanceRow key={`${one.instance} ${one.host} ${one.generation}`} instance={one}
-                      showHost={showHost} showBackup={showBackup} />
+                      usage={usageOf(one)} showHost={showHost} showBackup={showBackup} />
                   ))}
                 </tbody>
               </table>

@@ -10,7 +10,7 @@ import { useResource } from "../api/resource";
 import type { NextStep, Page, Problem } from "../api/types";
 import { integer, plural } from "../lib/format";
 import { covers, matchersFor, matchersText } from "../lib/silence";
-import { Icon } from "./icon";
+import { Command } from "./command";
 import { Card } from "./layout";
 import { Mark, statusLabel, toneOf } from "./status";
 import { Age, HostLink, LastOutputLink, Remaining, ServiceLinks, SubjectLink } from "./values";
@@ -19,25 +19,9 @@ const SHOWN_AT_FIRST = 6;
 const SERVICES_SHOWN = 20;
 const NOTES_SHOWN = 5;
 
-function Command({ step: { label, command, needs, do_first: doFirst } }: { step: NextStep }) {
-  const [copied, setCopied] = useState(false);
-  const copy = async () => {
-    await navigator.clipboard.writeText(command);
-    setCopied(true);
-  };
-  return (
-    <span class="next-command">
-      <span class="muted">{label}{needs && ` (needs ${needs})`}:{doFirst && ` ${doFirst}, then`}</span>
-      <code>{command}</code>
-      {/* Browsers offer the clipboard only over HTTPS and on loopback. */}
-      {isSecureContext && (
-        <button class="plain small" aria-label={`Copy ${command}`} title="Copy" onBlur={() => setCopied(false)}
-          onClick={() => void copy().catch(() => undefined)}>
-          <Icon name={copied ? "good" : "copy"} />
-        </button>
-      )}
-    </span>
-  );
+function StepCommand({ step: { label, command, needs, do_first: doFirst } }: { step: NextStep }) {
+  const intro = `${label}${needs ? ` (needs ${needs})` : ""}:${doFirst ? ` ${doFirst}, then` : ""}`;
+  return <Command intro={intro} command={command} />;
 }
 
 function SilenceButton({ problem }: { problem: Problem }) {
@@ -57,7 +41,7 @@ function NextSteps({ problem, linksOutput }: { problem: Problem; linksOutput: bo
     <div class="next">
       {linksOutput && index !== null && <LastOutputLink service={service} index={index} />}
       {next.map((step) => {
-        if (!step.path || !mayOperate) return <Command key={step.label + step.command} step={step} />;
+        if (!step.path || !mayOperate) return <StepCommand key={step.label + step.command} step={step} />;
         const action = actionOfStep(step, step.path);
         return <ActionButton key={titleOf(action)} action={action} look="small" name={titleOf(action)} />;
       })}

@@ -5,7 +5,7 @@ import { Icon } from "./icon";
 
 export type Tone = "good" | "bad" | "warn" | "busy" | "idle" | "unknown" | "info" | "change";
 type Outcome = "done" | "rolled-back" | "partial" | "interrupted";
-export type StatusName = Condition | "not-serving" | HostState | ServiceHealth | Severity | Outcome;
+export type StatusName = Condition | "not-serving" | "drained" | HostState | ServiceHealth | Severity | Outcome;
 
 const TONES: Record<Tone, StatusName[]> = {
   good: ["ready", "healthy", "up", "done"],
@@ -15,7 +15,7 @@ const TONES: Record<Tone, StatusName[]> = {
     "interrupted", "not-serving",
   ],
   busy: ["starting", "stopping", "deploying", "connecting"],
-  idle: ["stopped", "undeployed"],
+  idle: ["stopped", "drained", "undeployed"],
   unknown: ["unknown"],
   info: ["info"],
   change: [],
@@ -28,7 +28,9 @@ const LABELS: Partial<Record<StatusName, string>> = {
 };
 
 /** A ready instance does not serve while it is withdrawn, or fails its repeated readiness check. */
-export function statusOf({ condition, serving }: Pick<Cell, "condition" | "serving">): StatusName {
+export function statusOf({ condition, serving, drained }: Omit<Cell, "index" | "host">): StatusName {
+  // A drained process may fail its checks, as it does under a debugger.
+  if (drained && (condition === "ready" || condition === "unhealthy")) return "drained";
   return condition === "ready" && serving === false ? "not-serving" : condition;
 }
 

@@ -10,6 +10,14 @@ export function exitText({ exit_status, signal, core, stopped_for, uptime = 0 }:
   return `${cause} after ${uptime < 1000 ? `${uptime} ms` : duration(uptime)}${reason}${core ? ", core dumped" : ""}`;
 }
 
+/** Empty without a core. If the host keeps its cores elsewhere, the command says how to get this one. */
+export function fetchCoreCommand(instance: string, { core, core_file: path }: Exit): string {
+  if (!core) return "";
+  const name = path?.split("/").at(-1) ?? "";
+  // The name comes from a host and ends up in a shell. Without it, the command fetches the newest core.
+  return `clusterctl cores ${instance} --fetch .${/^\w[\w.+-]*$/.test(name) ? ` --core ${name}` : ""}`;
+}
+
 /**
  * The newest failure of each instance among the events of a change to `version`, which may be empty. A rollback also
  * stops healthy processes, so an exit that was asked for counts only if nothing else failed.

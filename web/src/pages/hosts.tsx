@@ -21,7 +21,11 @@ const CRITICAL_HOSTS_SHOWN = 10;
 const REFRESH = { on: anyChange, everyMs: 10_000 }; // new samples are not announced
 
 function roles(host: Host): string[] {
-  return [...(host.drained ? ["Drained"] : []), ...(host.registry_member ? ["Registry member"] : [])];
+  return [
+    ...(host.drained ? ["Drained"] : []),
+    ...(host.master ? [host.leader ? "Leading master" : "Master"] : []),
+    ...(host.registry_member ? ["Registry member"] : []),
+  ];
 }
 
 function labels(host: Host): string[] {

@@ -1,9 +1,9 @@
-import { migrate, restart, start, stop } from "../actions/action";
+import { drainInstance, migrate, restart, start, stop, undrainInstance } from "../actions/action";
 import { ActionButton } from "../actions/button";
-import { url } from "../api/client";
+import { pathOf, url } from "../api/client";
 import { serviceChanged } from "../api/live";
 import { useResource } from "../api/resource";
-import type { Instance, Page } from "../api/types";
+import type { Instance, Page, Service } from "../api/types";
 import { ExitOutput } from "../components/failures";
 import { LastBackup, portsText } from "../components/instances";
 import { Callout, Card, Empty, Fact, Facts, Loaded, PageHeader } from "../components/layout";
@@ -34,7 +34,7 @@ function LastOutput({ instance }: { instance: Instance }) {
   return (
     <Card title="Last output" tone={tone === "bad" || tone === "warn" ? tone : undefined}
       note={<>{exitText(exit)}, <Age of={exit.at} suffix=" ago" /></>}>
-      <ExitOutput exit={exit} name="Lines before the exit" />
+      <ExitOutput instance={instance.instance} exit={exit} name="Lines before the exit" />
     </Card>
   );
 }
@@ -75,6 +75,13 @@ function InstanceDetails({ instance }: { instance: Instance }) {
   );
 }
 
+function DrainButton({ instance: { service, index, condition, drained } }: { instance: Instance }) {
+  const { data } = useResource<Service>(pathOf("services", service), { on: serviceChanged(service) });
+  if (drained) return <ActionButton action={undrainInstance(service, index)} />;
+  if (!data?.allows?.includes("drain") || condition === "stopped" || condition === "missing") return null;
+  return <ActionButton action={drainInstance(service, index)} />;
+}
+
 export function InstancePage({ service, index }: { service: string; index: number }) {
   const page = useResource<Page<"instances", Instance>>(
     url("instances", { service, index }), { on: serviceChanged(service) });
@@ -84,6 +91,7 @@ export function InstancePage({ service, index }: { service: string; index: numbe
     <>
       <PageHeader title={`${service}/${index}`} parents={parents}
         badges={instance && <Status of={statusOf(instance)} pill />}>
+        {instance && <DrainButton instance={instance} />}
         {instance && <ActionButton action={migrate(service, index)} />}
         {instance && instance.condition !== "stopped" && <ActionButton action={stop(service, index)} />}
         {instance && (

@@ -1,4 +1,6 @@
-import { deploy, dialog, restart, rollBack, start, stop } from "../actions/action";
+import {
+  deploy, dialog, interruptAndRollBack, resetScale, restart, rollBack, scale, start, stop,
+} from "../actions/action";
 import { ActionButton } from "../actions/button";
 import { pathOf, url } from "../api/client";
 import { operationEnded, serviceChanged } from "../api/live";
@@ -40,6 +42,21 @@ function Rollout({ from, rollout: { to, by, done, total } }: { from: string; rol
   );
 }
 
+function Scaled({ service: { service, scale: scaled, allows } }: { service: Service }) {
+  if (!scaled) return null;
+  return (
+    <Callout tone="info">
+      <span>
+        <strong>Scaled to {plural(scaled.count, "instance")}</strong> by {scaled.by}.
+        The manifest has {integer(scaled.manifest_count)}.
+      </span>
+      {allows?.includes("scale") && (
+        <span class="reset"><ActionButton action={resetScale(service)} look="small" /></span>
+      )}
+    </Callout>
+  );
+}
+
 function changeTitle({ action, service, to }: HistoryEntry): string {
   return `${label(action)} of ${service} ${to}`.trim();
 }
@@ -60,13 +77,20 @@ function commitText({ id, uncommitted, subject }: GitCommit): string {
   return id.slice(0, 8) + (uncommitted ? " with uncommitted changes" : "") + (subject ? ` (${subject})` : "");
 }
 
+/** What an action did, if no version says that: "SIGQUIT to api/0", or its command. */
+function deedOf({ action, outcome, detail, command }: HistoryEntry): string {
+  if (!["signal", "scale", "drain", "undrain"].includes(action)) return "";
+  return (outcome === "done" && detail) || command.replace(/^\S*clusterctl /, "");
+}
+
 function HistoryRow({ entry }: { entry: HistoryEntry }) {
   const { from, to } = entry;
+  const deed = deedOf(entry);
   return (
     <tr>
       <th scope="row">{label(entry.action)}</th>
       <td class="difference">
-        {from && to && from !== to ? `${from} → ${to}` : to || from}
+        {deed || (from && to && from !== to ? `${from} → ${to}` : to || from)}
         {entry.settings?.map((name) => <div key={name} class="muted">{name}</div>)}
       </td>
       <td><Status of={entry.outcome} /></td>
@@ -76,7 +100,7 @@ function HistoryRow({ entry }: { entry: HistoryEntry }) {
         {entry.inventory_commit && (
           <div title={entry.inventory_commit.id}>Inventory: {commitText(entry.inventory_commit)}</div>
         )}
-        {entry.detail && <div>{entry.detail}</div>}
+        {entry.detail && entry.detail !== deed && <div>{entry.detail}</div>}
       </td>
       <td class="number muted"><Age of={entry.began} suffix=" ago" /></td>
       <td class="row-action">
@@ -153,7 +177,9 @@ function Versions({ service: { service, application, versions, version: deployed
   );
 }
 
-function ServiceActions({ service: { service, application, health, conditions } }: { service: Service }) {
+function ServiceActions({ service: { service, application, health, conditions, allows } }: { service: Service }) {
+  const count = Object.values(conditions).reduce((sum, some) => sum + some, 0);
+  const goBack = allows?.includes("interrupt") ? interruptAndRollBack : rollBack;
   const deployed = health !== "undeployed";
   const running = deployed && health !== "stopped";
   return (
@@ -161,7 +187,8 @@ function ServiceActions({ service: { service, application, health, conditions } 
       {Boolean(conditions.stopped ?? conditions.failed) && <ActionButton action={start(service)} />}
       {running && <ActionButton action={stop(service)} />}
       {running && <ActionButton action={restart(service)} />}
-      {deployed && <ActionButton action={rollBack(application ?? service)} />}
+      {allows?.includes("scale") && <ActionButton action={scale(service, count)} />}
+      {deployed && <ActionButton action={goBack(application ?? service)} />}
       <ActionButton action={deploy(application ?? service)} look="primary" />
     </>
   );
@@ -183,6 +210,7 @@ export function ServicePage({ name }: { name: string }) {
           <>
             <ProblemsOf service={name} />
             {service.rollout && <Rollout from={service.version} rollout={service.rollout} />}
+            <Scaled service={service} />
             <FailedDeploy history={history.data} />
             <Facts>
               <Fact name={service.serving === null ? "Ready" : "Serving"}>

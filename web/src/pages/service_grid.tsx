@@ -21,7 +21,7 @@ const MAX_CELLS = 18;
 const MAX_CELLS_ON_PHONE = 4;
 const LEGEND: [Condition, string][] = [
   ["ready", "Ready"], ["starting", "Starting or stopping"], ["unhealthy", "Not serving or restarting"],
-  ["failed", "Failed or missing"], ["stopped", "Stopped"], ["unknown", "Unknown"],
+  ["failed", "Failed or missing"], ["stopped", "Stopped or drained"], ["unknown", "Unknown"],
 ];
 
 const phoneWidth = matchMedia("(width < 720px)");
