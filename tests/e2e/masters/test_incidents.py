@@ -120,7 +120,7 @@ class Incident(WithMaster):
         for client in ("linked", "templated"):
             self.assertEqual(on_call.run("logs", client, "--grep", "FAILED", check=None).stdout, "")
         history = json.loads(on_call.run("-o", "json", "history", "api").stdout)["entries"]
-        self.assertEqual([one["action"] for one in history if one["by"].startswith("token:on-call")],
+        self.assertEqual([one["action"] for one in history if one["who"].startswith("token:on-call")],
                          ["scale", "rollback", "undrain", "drain", "scale"])
 
 
