@@ -121,7 +121,7 @@ class Incident(WithMaster):
             self.assertEqual(on_call.run("logs", client, "--grep", "FAILED", check=None).stdout, "")
         history = json.loads(on_call.run("-o", "json", "history", "api").stdout)["entries"]
         self.assertEqual([one["action"] for one in history if one["who"].startswith("token:on-call")],
-                         ["scale", "rollback", "undrain", "drain", "scale"])
+                         ["scale", "drain", "undrain", "rollback", "scale"])
 
 
 class Roles(WithMaster):
