@@ -1,4 +1,4 @@
-"""A year of operations on test hosts, judged by visitors. See README.md."""
+"""A year of operations on test hosts, or a fleet's bad days, judged by clients. See README.md."""
 
 import argparse
 import random
@@ -10,6 +10,7 @@ from pathlib import Path
 sys.path.insert(1, str(Path(__file__).resolve().parents[1] / "e2e/support"))
 
 import backup_events  # noqa: E402
+import bad_days  # noqa: E402
 import changes  # noqa: E402
 import host_events  # noqa: E402
 import judge  # noqa: E402
@@ -25,7 +26,7 @@ EVENTS = changes.EVENTS + host_events.EVENTS + trouble.EVENTS + backup_events.EV
 BY_NAME = {event.__name__: event for event in EVENTS + sabotage.EVENTS}
 
 
-def run(record, seed, events):
+def run_year(record, seed, events):
     """Returns the breaches."""
     breaches = []
     with World(record) as world:
@@ -41,26 +42,31 @@ def run(record, seed, events):
         if breaches := breaches + judge.breaches(record):
             for line in "-v status", "history", "events", "logs clusterctl-master -n 300", "logs shop", "logs postgres":
                 world.operators[0].pull().run(line, expect=None)
+    for line in judge.summary(record):
+        record.say(line)
     return breaches
 
 
 def main():
     parser = argparse.ArgumentParser(prog="./dev trial", description=__doc__)
     parser.add_argument("seed", nargs="?", type=int, default=random.randrange(1_000_000), metavar="SEED")
-    parser.add_argument("--only", nargs="+", choices=BY_NAME, default=[], metavar="EVENT",
-                        help="run only these, in this order: " + ", ".join(BY_NAME))
+    parser.add_argument("--fleet", action="store_true", help="run the fleet's bad days in place of the year")
+    run, every, by_name = ((bad_days.run, bad_days.EVENTS * 2, bad_days.BY_NAME) if "--fleet" in sys.argv
+                           else (run_year, EVENTS, BY_NAME))
+    parser.add_argument("--only", nargs="+", choices=by_name, default=[], metavar="EVENT",
+                        help="run only these, in this order: " + ", ".join(by_name))
     options = parser.parse_args()
     if not namespaces_permitted():
         sys.exit("trial: the test hosts need root and permission to create namespaces")
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     signal.signal(signal.SIGINT, signal.default_int_handler)  # a background job's commands would inherit "ignore"
-    events = [BY_NAME[name] for name in options.only] or random.Random(options.seed).sample(EVENTS, len(EVENTS))
+    events = [by_name[name] for name in options.only] or random.Random(options.seed).sample(every, len(every))
     with open(Path(BUILD_DIR, f"trial-{options.seed}.log"), "w", buffering=1) as log:
         record = Record(log)
         record.say(f"seed {options.seed}; every command and its output go to {log.name}")
         breaches = run(record, options.seed, events)
-        for line in *judge.summary(record), *(f"FAILED: {one}" for one in breaches):
-            record.say(line)
+        for breach in breaches:
+            record.say(f"FAILED: {breach}")
         record.say(f"seed {options.seed} {'failed' if breaches else 'passed'}")
     sys.exit(1 if breaches else 0)
 

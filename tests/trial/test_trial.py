@@ -16,6 +16,12 @@ class Rules(unittest.TestCase):
         for breach in faults.values():
             self.assertRegex(done.stdout, f"FAILED: .*{breach}")
 
+    def test_the_fleets_client_notices_an_outage(self):
+        done = subprocess.run([sys.executable, "-B", Path(__file__).with_name("run.py"), "0", "--fleet", "--only",
+                               "stop_a_service"], stdout=subprocess.PIPE, text=True, timeout=900)
+        self.assertEqual(done.returncode, 1, done.stdout)
+        self.assertRegex(done.stdout, r"FAILED: stop_a_service: \d+ of \d+ requests")
+
 
 if __name__ == "__main__":
     unittest.main()
