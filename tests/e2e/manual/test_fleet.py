@@ -251,7 +251,8 @@ class FleetTest(SharedCluster):
         if directory := os.environ.get("SCREENSHOTS"):
             self.save_picture(Path(directory, "fleet.png"))
         for words in OPERATIONS:
-            self.operator.shell(f"clusterctl --yes {words}", check=77 if "--interrupt" in words else 0)  # no rollout runs
+            # No rollout runs, so there is none to interrupt.
+            self.operator.shell(f"clusterctl --yes {words}", check=77 if "--interrupt" in words else 0)
         self.operator.shell("clusterctl undrain quotes/1 && clusterctl scale quotes --reset")
         self.assertEqual(self.versions(), ["1.0.0"] * 3)
         self.await_clients()

@@ -157,8 +157,9 @@ class Roles(WithMaster):
             stranger.run(*command.split(), check=77)
         for command in ("scale api 3", "scale api --reset", "drain api/0", "undrain api/0"):
             owner.run(*command.split(), check=77)
+        token = owner.variables["CLUSTERCTL_TOKEN"]
         for action, body in self.ROUTES[:3]:
-            master.request("POST", f"/api/v1/services/api/{action}", body, owner.variables["CLUSTERCTL_TOKEN"], check=403)
+            master.request("POST", f"/api/v1/services/api/{action}", body, token, check=403)
         self.assertIn("needs SSH", owner.run("cores", "api", check=64).stderr)
 
         operator = self.holder(master, "operator", "--role", "operate")
@@ -183,7 +184,8 @@ class WithoutMaster(SharedCluster):
     def test_a_drained_instance_is_not_restarted_under_a_debugger(self):
         c = self.c
         c.web("api")
-        c.edit("api", "  start_timeout:", '  live: {http: "main:/healthz", interval: 200ms, timeout: 2s}\n  start_timeout:')
+        live = '  live: {http: "main:/healthz", interval: 200ms, timeout: 2s}\n'
+        c.edit("api", "  start_timeout:", live + "  start_timeout:")
         c.release("api", "1")
         c.run("deploy", "api", "1")
         c.run("drain", "api/0")
@@ -193,7 +195,8 @@ class WithoutMaster(SharedCluster):
         for host in (1, 2):
             c.bed.exec(host, "kill", "-STOP", str(before[f"api/{host - 1}"]))
         # The other instance shows that the check has had its time.
-        wait_for(lambda: c.instances("api", check=None)["api/1"]["pid"] not in (0, None, before["api/1"]), what="a restart")
+        wait_for(lambda: c.instances("api", check=None)["api/1"]["pid"] not in (0, None, before["api/1"]),
+                 what="a restart")
         c.bed.exec(1, "kill", "-CONT", str(before["api/0"]))
         c.run("undrain", "api/0")
         self.assertEqual(c.instances("api", check=None)["api/0"]["pid"], before["api/0"])
