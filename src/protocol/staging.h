@@ -15,6 +15,7 @@ namespace cctl::protocol {
 //   libz.so.1    the loader finds this library     machine:M   libraries are for programs for M
 //   /bin/sh      this file is executable           path:/srv   this path exists
 //   user:U       this user name or id exists
+//   defines:L:V  library L defines version V       lacks:L:V   L exists, and does not define V
 struct HostFactsRequest {
   std::vector<std::string> names{};
 };

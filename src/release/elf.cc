@@ -258,7 +258,8 @@ class Parser {
     for (uint64_t i = 0; i < count; ++i) {
       CCTL_CHECK(spend());
       CCTL_TRY(const Block need, block(at, 16));
-      CCTL_CHECK(readVersionsOf(at + need.u32(8), need.u16(2)));
+      CCTL_TRY(const std::string library, string(need.u32(4)));
+      CCTL_CHECK(readVersionsOf(library, at + need.u32(8), need.u16(2)));
       const uint32_t next = need.u32(12);
       if (next == 0) break;
       at += next;
@@ -266,22 +267,33 @@ class Parser {
     return {};
   }
 
-  Result<void> readVersionsOf(uint64_t at, uint16_t count) {
+  Result<void> readVersionsOf(const std::string& library, uint64_t at, uint16_t count) {
+    std::string highest;
     for (uint16_t i = 0; i < count; ++i) {
       CCTL_CHECK(spend());
       CCTL_TRY(const Block record, block(at, 16));
       CCTL_TRY(const std::string name, string(record.u32(8)));
       noteVersion(name);
+      if (name.starts_with("GLIBC_ABI_"))
+        noteVersionOf(library, name);
+      else if (name.starts_with("GLIBC_") && compareDotted(highest, name.substr(6)) < 0)
+        highest = name.substr(6);
       const uint32_t next = record.u32(12);
       if (next == 0) break;
       at += next;
     }
+    if (!highest.empty()) noteVersionOf(library, "GLIBC_" + highest);
     return {};
   }
 
   Result<void> spend() {
     if (++version_records_ <= kMaxVersionRecords) return {};
     return fail(Code::kCorrupt, "an ELF file with an absurd number of symbol versions");
+  }
+
+  void noteVersionOf(const std::string& library, const std::string& version) {
+    if (file_.glibc_versions.size() < kMaxNeeded)
+      file_.glibc_versions.push_back(fmt::format("{}:{}", library, version));
   }
 
   void noteVersion(std::string_view name) {

@@ -60,6 +60,9 @@ struct ElfFile {
   std::vector<std::string> needed;  // DT_NEEDED, in order
   std::string run_path;             // DT_RUNPATH, else DT_RPATH
   std::string glibc;                // the highest GLIBC_x.y asked for, "2.34"; empty: none
+  // The highest GLIBC_x.y that it asks of each library, and each GLIBC_ABI_*, in this form:
+  // "libm.so.6:GLIBC_2.35".
+  std::vector<std::string> glibc_versions;
 
   bool isStatic() const { return runnable && interpreter.empty() && needed.empty(); }
   bool forMusl() const;

@@ -23,6 +23,7 @@ ElfNeeds needsOf(const std::string& path, const ElfFile& file) {
   needs.interpreter = file.interpreter;
   needs.needed = file.needed;
   needs.glibc = file.glibc;
+  needs.glibc_versions = file.glibc_versions;
   needs.run_path = file.run_path;
   return needs;
 }

@@ -19,8 +19,10 @@ Json toJson(const FileEntry& file) {
 }
 
 Json toJson(const ElfNeeds& elf) {
-  return {{"path", elf.path},     {"machine", elf.machine}, {"interpreter", elf.interpreter},
-          {"needed", elf.needed}, {"glibc", elf.glibc},     {"run_path", elf.run_path}};
+  Json json = {{"path", elf.path},     {"machine", elf.machine}, {"interpreter", elf.interpreter},
+               {"needed", elf.needed}, {"glibc", elf.glibc},     {"run_path", elf.run_path}};
+  if (!elf.glibc_versions.empty()) json["glibc_versions"] = elf.glibc_versions;
+  return json;
 }
 
 Json toJson(const ScriptNeeds& script) {
@@ -66,6 +68,7 @@ Result<ElfNeeds> elfOf(const Json& json) {
   elf.interpreter = textOf(json, "interpreter");
   elf.needed = json.at("needed").get<std::vector<std::string>>();
   elf.glibc = textOf(json, "glibc");
+  elf.glibc_versions = json.value("glibc_versions", std::vector<std::string>());
   elf.run_path = textOf(json, "run_path");
   return elf;
 }

@@ -37,15 +37,38 @@ bool isLibraryOfLibc(std::string_view name) {
   return false;
 }
 
-void checkLibc(const ElfNeeds& elf, const HostFacts& host, std::vector<std::string>& reasons) {
+// A distribution may add a newer version to one library, so the version that glibc states decides
+// only where the host has not answered, or where the release has its own copy of the library.
+std::string whyGlibcIsTooOld(const ElfNeeds& elf, const std::set<std::string>& own,
+                             const HostFacts& host) {
+  if (elf.glibc.empty() || !host.glibc) return {};
+  const bool is_newer = compareDotted(elf.glibc, *host.glibc) > 0;
+  const std::string too_old =
+      fmt::format("{} needs glibc {}, the host has {}", elf.path, elf.glibc, *host.glibc);
+  bool is_answered = !elf.glibc_versions.empty();
+  for (const std::string& need : elf.glibc_versions) {
+    const size_t colon = need.rfind(':');
+    const std::string library = need.substr(0, colon);
+    const auto answer = host.defines.find(need);
+    if (answer == host.defines.end() || (!answer->second && own.contains(library)))
+      is_answered = false;
+    else if (!answer->second)
+      return fmt::format("{}: its {} lacks {}",
+                         is_newer ? too_old : elf.path + " needs another glibc than the host has",
+                         library, need.substr(colon + 1));
+  }
+  return is_newer && !is_answered ? too_old : std::string();
+}
+
+void checkLibc(const ElfNeeds& elf, const std::set<std::string>& own, const HostFacts& host,
+               std::vector<std::string>& reasons) {
   if (elf.interpreter.empty() && elf.glibc.empty()) return;
   if (!elf.interpreter.empty() && host.interpreters &&
       host.interpreters->count(elf.interpreter) == 0)
     reasons.push_back(fmt::format("{} needs the loader {}, which the host does not have", elf.path,
                                   elf.interpreter));
-  if (!elf.glibc.empty() && host.glibc && compareDotted(elf.glibc, *host.glibc) > 0)
-    reasons.push_back(
-        fmt::format("{} needs glibc {}, the host has {}", elf.path, elf.glibc, *host.glibc));
+  if (std::string reason = whyGlibcIsTooOld(elf, own, host); !reason.empty())
+    reasons.push_back(std::move(reason));
 }
 
 void checkLibraries(const ElfNeeds& elf, const std::set<std::string>& own, const HostFacts& host,
@@ -97,7 +120,7 @@ std::vector<std::string> checkFit(const ReleaseInfo& release, const HostFacts& h
           fmt::format("{} is for {}, the host is {}", elf.path, elf.machine, host.machine));
       continue;
     }
-    checkLibc(elf, host, reasons);
+    checkLibc(elf, own, host, reasons);
     checkLibraries(elf, own, host, reasons);
   }
   // A script deep in the tree may never run: many packages carry some for other systems.

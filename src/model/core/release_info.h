@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <set>
 #include <string>
@@ -33,6 +34,8 @@ struct ElfNeeds {
   std::vector<std::string> needed;  // DT_NEEDED, in order
   std::string glibc;                // highest GLIBC_x.y it needs, "2.34"; empty: none
   std::string run_path{};           // DT_RUNPATH, else DT_RPATH
+  // As in ElfFile. Empty in a release that was added before 0.10.0.
+  std::vector<std::string> glibc_versions{};
 
   bool isStatic() const { return interpreter.empty() && needed.empty(); }
   friend bool operator==(const ElfNeeds&, const ElfNeeds&) = default;
@@ -66,6 +69,8 @@ struct HostFacts {
   std::optional<std::string> glibc;                // "2.36"; nullopt: another libc, or unknown
   std::optional<std::set<std::string>> libraries;  // sonames the loader finds; nullopt: not probed
   std::optional<std::set<std::string>> interpreters;  // of those asked for, the ones that exist
+  // Whether a library defines a version, by "libm.so.6:GLIBC_2.35". An unknown answer is absent.
+  std::map<std::string, bool> defines{};
 };
 
 // Why the release cannot run on such a host, one line per reason, naming file, need and what the

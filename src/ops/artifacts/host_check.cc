@@ -56,15 +56,19 @@ release::ProbedHost toProbedHost(const protocol::HostFactsReply& facts) {
   release::ProbedHost host;
   std::set<std::string> libraries;
   std::set<std::string> executables;
+  std::map<std::string, bool> defines;
   for (const std::string& name : facts.found) {
     if (name.starts_with("user:"))
       host.users.insert(name.substr(5));
     else if (name.starts_with("path:"))
       host.paths.insert(name.substr(5));
+    else if (name.starts_with("defines:") || name.starts_with("lacks:"))
+      defines[name.substr(name.find(':') + 1)] = name.starts_with("defines:");
     else
       (name.starts_with('/') ? executables : libraries).insert(name);
   }
-  host.facts = {facts.machine, std::nullopt, std::move(libraries), std::move(executables)};
+  host.facts = {facts.machine, std::nullopt, std::move(libraries), std::move(executables),
+                std::move(defines)};
   if (!facts.glibc.empty()) host.facts.glibc = facts.glibc;
   return host;
 }
@@ -89,6 +93,12 @@ HostCheck::HostCheck(const ReleaseInfo& release, const Manifest& manifest)
       // The store has refused every release for which releaseNeeds() fails.
       names_(
           release::factsToProbe(release::releaseNeeds(release).value_or(release::ReleaseNeeds{}))) {
+  // An older shim answers no to both questions.
+  std::set<std::string> versions;
+  for (const ElfNeeds& elf : release.elf)
+    versions.insert(elf.glibc_versions.begin(), elf.glibc_versions.end());
+  for (const std::string& version : versions)
+    for (const char* question : {"defines:", "lacks:"}) names_.push_back(question + version);
   if (!user_.empty()) names_.push_back("user:" + user_);
   if (manifest.hasAutoAccount())
     requirements_.push_back(
@@ -100,7 +110,7 @@ HostCheck::HostCheck(const ReleaseInfo& release, const Manifest& manifest)
 
 release::Fit HostCheck::fitOf(const HostFacts& facts) const {
   const auto fields = [](const HostFacts& of) {
-    return std::tie(of.machine, of.glibc, of.libraries, of.interpreters);
+    return std::tie(of.machine, of.glibc, of.libraries, of.interpreters, of.defines);
   };
   const std::lock_guard lock(mutex_);
   if (!last_facts_ || fields(*last_facts_) != fields(facts)) {

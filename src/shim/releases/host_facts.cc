@@ -8,10 +8,12 @@
 #include <algorithm>
 #include <array>
 #include <cstring>
+#include <map>
 
 #include "base/file.h"
 #include "shim/os/nss.h"
 #include "shim/os/users.h"
+#include "shim/releases/defined_versions.h"
 
 namespace cctl::shim {
 namespace {
@@ -64,6 +66,15 @@ class LibraryFinder {
     return found == paths.end() ? std::string() : *found;
   }
 
+  // For "libm.so.6:GLIBC_2.35". nullopt if the library or its table of versions is missing.
+  std::optional<bool> defines(const std::string& need) {
+    const size_t colon = need.rfind(':');
+    const auto [entry, is_new] = versions_.try_emplace(need.substr(0, colon));
+    if (is_new) entry->second = versionsDefinedBy(readFile(find(entry->first)).value_or(""));
+    if (!entry->second) return std::nullopt;
+    return entry->second->contains(need.substr(colon + 1));
+  }
+
  private:
   // A 64-bit host may also have the 32-bit library of the same name.
   bool isUsable(const std::string& path) const {
@@ -75,14 +86,17 @@ class LibraryFinder {
 
   int elf_class_;
   std::string cache_;
+  std::map<std::string, std::optional<std::set<std::string>>> versions_;  // by library
   std::vector<std::string> directories_ = {"/lib",       "/usr/lib",       "/lib64",
                                            "/usr/lib64", "/usr/local/lib", "/usr/local/lib64"};
 };
 
-bool isFactTrue(const std::string& name, const LibraryFinder& libraries) {
+bool isFactTrue(const std::string& name, LibraryFinder& libraries) {
   if (name.empty() || name.starts_with("machine:")) return false;
   if (name.starts_with("user:")) return lookUpUser(name.substr(5)).has_value();
   if (name.starts_with("path:")) return exists(name.substr(5));
+  if (name.starts_with("defines:")) return libraries.defines(name.substr(8)).value_or(false);
+  if (name.starts_with("lacks:")) return !libraries.defines(name.substr(6)).value_or(true);
   if (name.starts_with('/')) return ::access(name.c_str(), X_OK) == 0;
   return !libraries.find(name).empty();
 }
@@ -121,7 +135,7 @@ protocol::HostFactsReply gatherHostFacts(const std::vector<std::string>& names) 
   std::string machine = facts.machine;
   for (const std::string& name : names)
     if (name.starts_with("machine:")) machine = name.substr(8);
-  const LibraryFinder libraries(machine);
+  LibraryFinder libraries(machine);
   facts.glibc = glibcVersionIn(readFile(libraries.find("libc.so.6")).value_or(""));
   refreshNssAnswers();
   for (const std::string& name : names)
