@@ -10,6 +10,7 @@
 #include "base/base64.h"
 #include "base/subprocess.h"
 #include "transport/authenticate.h"
+#include "transport/key_pair.h"
 #include "transport/libssh_wire.h"
 #include "transport/openssh/arguments.h"
 #include "transport/openssh/login.h"
@@ -107,6 +108,8 @@ class Connector {
   Result<Connected> attempt() {
     const bool is_jump = !chain_.empty();
     CCTL_TRY(host_, shared_.config.resolve(target_, deadline_, cancel_, is_jump));
+    if (shared_.policy.forced_relay && target_.identity_file)
+      host_.identity_files.push_back(ecdsaKeyBeside(*target_.identity_file));
     CCTL_CHECK(enterRoute());
     if (target_.engine == Engine::kOpenssh) return connectOpenssh();
     const bool may_switch = target_.engine == Engine::kAuto;

@@ -129,8 +129,8 @@ Result<int> runUninstallMasters(Context& context, bool skip_unreachable) {
 }
 
 Result<int> showMasterKey(Context& context, const serve::InstalledMaster& installed) {
-  CCTL_TRY(const std::string key, installed.publicKey());
-  context.print(fmt::format("{}{}\n", ops::kMasterAnswer, key));
+  CCTL_TRY(const std::vector<std::string> keys, installed.publicKeys());
+  for (const std::string& key : keys) context.print(fmt::format("{}{}\n", ops::kMasterAnswer, key));
   return kExitOk;
 }
 

@@ -16,6 +16,9 @@ namespace cctl::ops {
 namespace {
 
 constexpr std::string_view kKeyOptions = "restrict,command=\"";
+// Ends the comment of an ECDSA key. Builds before 0.10.0 remove each line whose last word names a
+// master unless they know its key, which would lock the masters out.
+constexpr std::string_view kEcdsaMark = " ecdsa";
 constexpr int kChangedMeanwhile = 75;
 constexpr int kEditAttempts = 3;
 
@@ -111,16 +114,20 @@ Result<MasterRoute> routeTo(const HostConnection& host, const Survey& survey) {
 }  // namespace
 
 std::vector<std::string> authorizedLines(const std::string& cluster, const std::string& root,
-                                         const MasterKeys& keys) {
+                                         const MasterKeys& keys, const MasterKeys& ecdsa_keys) {
   std::string command;
   for (const char c : ssh::forcedRelayCommand(root)) {
     if (c == '"') command += '\\';
     command += c;
   }
   std::vector<std::string> lines;
-  for (const auto& [host, key] : keys)
-    lines.push_back(
-        fmt::format("{}{}\" {} {}{}", kKeyOptions, command, key, keyCommentPrefix(cluster), host));
+  const auto add = [&](const MasterKeys& of_kind, std::string_view mark) {
+    for (const auto& [host, key] : of_kind)
+      lines.push_back(fmt::format("{}{}\" {} {}{}{}", kKeyOptions, command, key,
+                                  keyCommentPrefix(cluster), host, mark));
+  };
+  add(keys, "");
+  add(ecdsa_keys, kEcdsaMark);
   return lines;
 }
 
@@ -132,8 +139,10 @@ std::string withAuthorizedLines(std::string_view content, const std::string& clu
     const std::string_view line = content.substr(0, content.find('\n'));
     const std::string_view whole = content.substr(0, line.size() + 1);
     content.remove_prefix(whole.size());
-    const bool is_ours = line.starts_with(kKeyOptions) &&
-                         line.substr(line.rfind(' ') + 1).starts_with(keyCommentPrefix(cluster));
+    const std::string_view bare =
+        line.substr(0, line.size() - (line.ends_with(kEcdsaMark) ? kEcdsaMark.size() : 0));
+    const bool is_ours = bare.starts_with(kKeyOptions) &&
+                         bare.substr(bare.rfind(' ') + 1).starts_with(keyCommentPrefix(cluster));
     if (!is_ours || std::erase(missing, line) > 0) result += whole;
   }
   if (!missing.empty() && !result.empty() && result.back() != '\n') result += '\n';
@@ -152,13 +161,14 @@ std::string routeStamp(const Host& host, const HostConnection& connection, const
 }
 
 Result<Authorization> authorizeMasters(HostConnection& host, const std::string& cluster,
-                                       const MasterKeys& keys, const CancelToken* cancel) {
-  const std::vector<std::string> lines = authorizedLines(cluster, host.root, keys);
+                                       const MasterRecord& masters, const CancelToken* cancel) {
+  const std::vector<std::string> lines =
+      authorizedLines(cluster, host.root, masters.keys, masters.ecdsa_keys);
   // Hosts that share a home directory edit the same file at the same time.
   for (int attempt = 1;; ++attempt) {
     CCTL_TRY(const Survey survey, surveyHost(host, cancel));
     Authorization done;
-    if (!keys.empty()) {
+    if (!masters.keys.empty()) {
       CCTL_TRY(done.route, routeTo(host, survey));
     }
     ssh::ExecRequest request;

@@ -12,7 +12,7 @@ namespace cctl::ops {
 
 // One line for each key. It allows nothing but the relay to the shim in `root`.
 std::vector<std::string> authorizedLines(const std::string& cluster, const std::string& root,
-                                         const MasterKeys& keys);
+                                         const MasterKeys& keys, const MasterKeys& ecdsa_keys = {});
 
 // The content of an authorized_keys file in which this cluster's masters have exactly `lines`.
 // All other lines stay as they are.
@@ -30,7 +30,7 @@ struct Authorization {
 // Without keys, it removes the masters' lines.
 [[nodiscard]] Result<Authorization> authorizeMasters(HostConnection& host,
                                                      const std::string& cluster,
-                                                     const MasterKeys& keys,
+                                                     const MasterRecord& masters,
                                                      const CancelToken* cancel);
 
 }  // namespace cctl::ops

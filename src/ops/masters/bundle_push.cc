@@ -54,10 +54,10 @@ Result<void> storeBundle(HostConnection& host, const Bundle& bundle,
 }
 
 HostErrors authorizeOn(Operation& operation, const std::vector<HostConnection*>& hosts,
-                       const MasterKeys& keys, MasterRoutes& routes) {
+                       const MasterRecord& masters, MasterRoutes& routes) {
   const Inventory& inventory = operation.inventory();
   const auto results = forEachOf<Authorization>(operation.fleet, hosts, [&](HostConnection* host) {
-    return authorizeMasters(*host, inventory.cluster, keys, operation.cancel);
+    return authorizeMasters(*host, inventory.cluster, masters, operation.cancel);
   });
   HostErrors errors;
   for (size_t i = 0; i < hosts.size(); ++i) {
@@ -67,14 +67,16 @@ HostErrors authorizeOn(Operation& operation, const std::vector<HostConnection*>&
       continue;
     }
     routes[host.name] = results[i]->route;
-    routes[host.name].stamp = routeStamp(*inventory.findHost(host.name), host, keys);
+    routes[host.name].stamp = routeStamp(*inventory.findHost(host.name), host, masters.keys);
     if (results[i]->problem.empty()) continue;
     const std::string advice =
-        keys.empty()
+        masters.keys.empty()
             ? fmt::format("remove the keys whose comment starts with {}:{}:", kMasterService,
                           inventory.cluster)
             : fmt::format("authorize these lines for user {}:\n{}", results[i]->route.user,
-                          fmt::join(authorizedLines(inventory.cluster, host.root, keys), "\n"));
+                          fmt::join(authorizedLines(inventory.cluster, host.root, masters.keys,
+                                                    masters.ecdsa_keys),
+                                    "\n"));
     operation.events.warning(
         host.name.str(),
         fmt::format("authorized_keys was not changed ({}); {}", results[i]->problem, advice));

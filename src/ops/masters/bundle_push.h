@@ -27,7 +27,7 @@ std::vector<HostConnection*> connectedMasters(HostPool& hosts, const MasterKeys&
 // Authorizes the keys on these hosts and sets their routes. Where authorized_keys cannot be
 // changed, it prints the lines in a warning. Returns the hosts that failed in another way.
 HostErrors authorizeOn(Operation& operation, const std::vector<HostConnection*>& hosts,
-                       const MasterKeys& keys, MasterRoutes& routes);
+                       const MasterRecord& masters, MasterRoutes& routes);
 
 // Removes from these hosts the bundles, binaries and specs that the masters no longer use.
 void pruneMasterFiles(Operation& operation, const std::vector<HostConnection*>& hosts,

@@ -51,7 +51,7 @@ Result<void> updateRoutes(Operation& operation, const MasterRecord& record, Mast
     return route != routes.end() && host->hello.watched &&
            route->second.stamp == routeStamp(*inventory.findHost(host->name), *host, record.keys);
   });
-  for (const auto& [host, error] : authorizeOn(operation, changed, record.keys, routes))
+  for (const auto& [host, error] : authorizeOn(operation, changed, record, routes))
     operation.events.warning(
         host.str(), "the masters were not authorized: " + withoutHost(host, error.message));
 

@@ -81,20 +81,22 @@ Result<std::vector<HostName>> chooseMasterHosts(Operation& operation) {
   return hosts;
 }
 
-Result<MasterKeys> collectKeys(Operation& operation, const Connections& masters,
-                               const Version& version) {
+Result<MasterRecord> collectKeys(Operation& operation, const Connections& masters,
+                                 const Version& version) {
   const auto answers =
       forEachOf<std::vector<std::string>>(operation.fleet, masters, [&](HostConnection* host) {
         return askMasterBinary(operation, *host, version, "--show-key");
       });
-  MasterKeys keys;
+  MasterRecord record;
   for (size_t i = 0; i < masters.size(); ++i) {
     if (!answers[i]) return fail(answers[i].error());
-    if (answers[i]->size() != 1 || !isMasterKey(answers[i]->front()))
+    const std::vector<std::string>& keys = *answers[i];
+    if (keys.size() != 2 || !isMasterKey(keys[0]) || !isEcdsaMasterKey(keys[1]))
       return fail(Code::kFailed, "{}: the master's binary printed no public key", masters[i]->name);
-    keys[masters[i]->name] = answers[i]->front();
+    record.keys[masters[i]->name] = keys[0];
+    record.ecdsa_keys[masters[i]->name] = keys[1];
   }
-  return keys;
+  return record;
 }
 
 Result<Bundle> bundleToInstall(Operation& operation, const MasterRoutes& routes) {
@@ -111,9 +113,9 @@ Result<Bundle> bundleToInstall(Operation& operation, const MasterRoutes& routes)
 
 // Authorizes the keys on `hosts`, and stores the bundle on `masters`. Returns its digest.
 Result<std::string> supplyMasters(Operation& operation, const Connections& hosts,
-                                  const Connections& masters, const MasterKeys& keys,
+                                  const Connections& masters, const MasterRecord& record,
                                   MasterRoutes& routes) {
-  if (const HostErrors errors = authorizeOn(operation, hosts, keys, routes); !errors.empty())
+  if (const HostErrors errors = authorizeOn(operation, hosts, record, routes); !errors.empty())
     return fail(describeHostErrors(errors));
   CCTL_TRY(const Bundle bundle, bundleToInstall(operation, routes));
   CCTL_CHECK(
@@ -131,7 +133,8 @@ bool hasOwnAdvice(const std::string& problem) {
 }
 
 Result<void> checkReach(Operation& operation, const Connections& hosts, const Connections& masters,
-                        const Version& version, const std::string& bundle, const MasterKeys& keys) {
+                        const Version& version, const std::string& bundle,
+                        const MasterRecord& record) {
   const auto answers =
       forEachOf<std::vector<std::string>>(operation.fleet, masters, [&](HostConnection* host) {
         return askMasterBinary(operation, *host, version, "--try-bundle=" + bundle);
@@ -162,7 +165,9 @@ Result<void> checkReach(Operation& operation, const Connections& hosts, const Co
       "host's sshd. If the keys of {} are managed elsewhere, authorize these lines for user "
       "{}, and run this command again:\n{}",
       text, example->name, example->linkInfo().user,
-      fmt::join(authorizedLines(operation.inventory().cluster, example->root, keys), "\n"));
+      fmt::join(authorizedLines(operation.inventory().cluster, example->root, record.keys,
+                                record.ecdsa_keys),
+                "\n"));
 }
 
 Result<DeployOutcome> deployMasters(Operation& operation, const MastersRequest& request, Spec spec,
@@ -260,15 +265,16 @@ Result<MastersOutcome> installMasters(Operation& operation, const MastersRequest
 
   operation.events.phase("pushing clusterctl to " + counted(masters.size(), "host"));
   CCTL_CHECK(stageRelease(operation, {release, spec.manifest, ""}, masters));
-  CCTL_TRY(const MasterKeys keys, collectKeys(operation, masters, outcome.version));
+  CCTL_TRY(MasterRecord after, collectKeys(operation, masters, outcome.version));
 
   // Masters that are being replaced keep their access until the deploy has stopped them.
-  MasterRecord during{keys, ""};
+  MasterRecord during = after;
   during.keys.insert(before.keys.begin(), before.keys.end());
+  during.ecdsa_keys.insert(before.ecdsa_keys.begin(), before.ecdsa_keys.end());
   operation.events.phase("authorizing the masters on " + counted(all.connected.size(), "host"));
-  CCTL_TRY(during.bundle, supplyMasters(operation, all.connected, masters, during.keys, routes));
+  CCTL_TRY(during.bundle, supplyMasters(operation, all.connected, masters, during, routes));
   operation.events.phase("checking that each master reaches every host");
-  CCTL_CHECK(checkReach(operation, all.connected, masters, outcome.version, during.bundle, keys));
+  CCTL_CHECK(checkReach(operation, all.connected, masters, outcome.version, during.bundle, after));
   const Bundle local = localEntriesOf(without_routes);
   CCTL_CHECK(recordCheckout(operation, wholeCheckout(), &local));
   CCTL_CHECK(replaceMasterRecord(operation.registers, before, during));
@@ -276,13 +282,13 @@ Result<MastersOutcome> installMasters(Operation& operation, const MastersRequest
   CCTL_TRY(outcome.deployed, deployMasters(operation, request, std::move(spec), release));
   if (outcome.deployed.error || !outcome.deployed.failures.empty()) return outcome;
 
-  MasterRecord after{keys, during.bundle};
+  after.bundle = during.bundle;
   if (after.keys != during.keys) {
-    CCTL_TRY(after.bundle, supplyMasters(operation, all.connected, masters, keys, routes));
+    CCTL_TRY(after.bundle, supplyMasters(operation, all.connected, masters, after, routes));
     CCTL_CHECK(replaceMasterRecord(operation.registers, during, after));
     Connections former = all.connected;
     std::erase_if(former, [&](const HostConnection* host) {
-      return keys.contains(host->name) || !before.keys.contains(host->name);
+      return after.keys.contains(host->name) || !before.keys.contains(host->name);
     });
     CCTL_CHECK(removeMasterFiles(operation, former));
   }
@@ -331,13 +337,13 @@ HostErrors revokeMastersOn(Operation& operation, const std::vector<HostConnectio
   Connections watched = connectedOf(operation.fleet, staying);
   std::erase_if(watched, [](const HostConnection* host) { return !host->hello.watched; });
   if (watched.empty()) return errors;
-  const MasterKeys keys = readMasterRecord(operation.registers).value_or(MasterRecord()).keys;
-  if (keys.empty()) return errors;
+  const MasterRecord record = readMasterRecord(operation.registers).value_or(MasterRecord());
+  if (record.keys.empty()) return errors;
   // They may share their home directory with one of `hosts`.
-  for (const auto& [host, error] : authorizeOn(operation, watched, keys, unused))
+  for (const auto& [host, error] : authorizeOn(operation, watched, record, unused))
     operation.events.warning(host.str(), withoutHost(host, error.message));
   for (const HostConnection* host : hosts)
-    if (keys.contains(host->name))
+    if (record.keys.contains(host->name))
       operation.events.warning(host->name.str(),
                                "the other hosts still accept the key of its master; name other "
                                "`serve.hosts`, and run 'clusterctl serve --install'");

@@ -15,7 +15,10 @@ JsonText encodeMasters(const MasterRecord& record) {
   if (record.keys.empty()) return {};
   Json keys = Json::object();
   for (const auto& [host, key] : record.keys) keys[host.str()] = key;
-  return {dumpJson({{"format", kMastersFormat}, {"keys", keys}, {"bundle", record.bundle}})};
+  Json json = {{"format", kMastersFormat}, {"keys", keys}, {"bundle", record.bundle}};
+  // Builds before 0.10.0 reject another kind of key under `keys`.
+  for (const auto& [host, key] : record.ecdsa_keys) json["ecdsa_keys"][host.str()] = key;
+  return {dumpJson(json)};
 }
 
 Result<MasterRecord> decodeMasters(const JsonText& value) {
@@ -30,17 +33,28 @@ Result<MasterRecord> decodeMasters(const JsonText& value) {
         return fail(Code::kCorrupt, "register masters: a host name or a key is malformed");
       record.keys[HostName(host)] = key;
     }
+    for (const auto& [host, key] : json.value("ecdsa_keys", std::map<std::string, std::string>())) {
+      if (!isEcdsaMasterKey(key))
+        return fail(Code::kCorrupt, "register masters: an ECDSA key is malformed");
+      // An older build that removes a master leaves its entry here.
+      if (record.keys.contains(HostName(host))) record.ecdsa_keys[HostName(host)] = key;
+    }
   } catch (const std::exception& error) {
     return fail(Code::kCorrupt, "register masters: {}", jsonProblem(error));
   }
   return record;
 }
 
+bool isPublicKeyOfType(std::string_view text, std::string_view type) {
+  return text.starts_with(type) && !base64Decode(text.substr(type.size())).value_or("").empty();
+}
+
 }  // namespace
 
-bool isMasterKey(std::string_view text) {
-  constexpr std::string_view kType = "ssh-ed25519 ";
-  return text.starts_with(kType) && !base64Decode(text.substr(kType.size())).value_or("").empty();
+bool isMasterKey(std::string_view text) { return isPublicKeyOfType(text, "ssh-ed25519 "); }
+
+bool isEcdsaMasterKey(std::string_view text) {
+  return isPublicKeyOfType(text, "ecdsa-sha2-nistp256 ");
 }
 
 Result<MasterRecord> readMasterRecord(registry::Registers& registers) {
@@ -69,7 +83,7 @@ Result<void> replaceBundle(registry::Registers& registers, const MasterRecord& e
         if (decodeMasters(stored.value) != expected)
           return fail(Code::kConflict, "another command changed it meanwhile");
         return keepUnknownFields(stored.value, encodeMasters(expected),
-                                 encodeMasters({expected.keys, bundle}));
+                                 encodeMasters({expected.keys, bundle, expected.ecdsa_keys}));
       }));
   return {};
 }

@@ -14,10 +14,13 @@ using MasterKeys = std::map<HostName, std::string>;  // "ssh-ed25519 BASE64" by 
 struct MasterRecord {
   MasterKeys keys{};     // empty: no master is installed
   std::string bundle{};  // digest
+  // Their second keys, for an sshd that accepts no Ed25519. Masters before 0.10.0 have none.
+  MasterKeys ecdsa_keys{};
   bool operator==(const MasterRecord&) const = default;
 };
 
 bool isMasterKey(std::string_view text);
+bool isEcdsaMasterKey(std::string_view text);  // "ecdsa-sha2-nistp256 BASE64"
 
 [[nodiscard]] Result<MasterRecord> readMasterRecord(registry::Registers& registers);
 // Writes `next` if the register has the keys of `expected`, and fails with kConflict otherwise. A

@@ -82,9 +82,13 @@ Result<InstalledMaster> InstalledMaster::at(const std::string& release_dir) {
   return InstalledMaster(release_dir.substr(0, end));
 }
 
-Result<std::string> InstalledMaster::publicKey() const {
+Result<std::vector<std::string>> InstalledMaster::publicKeys() const {
   CCTL_CHECK(makeDirs(paths::masterDir(root_), 0700));
-  return ssh::ensureKeyPair(keyFileIn(root_));
+  const std::string path = keyFileIn(root_);
+  CCTL_TRY(const std::string first, ssh::ensureKeyPair(path, ssh::KeyKind::kEd25519));
+  CCTL_TRY(const std::string second,
+           ssh::ensureKeyPair(ssh::ecdsaKeyBeside(path), ssh::KeyKind::kEcdsa));
+  return std::vector{first, second};
 }
 
 std::string InstalledMaster::bundledFile(std::string_view name) const {

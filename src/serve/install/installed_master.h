@@ -5,6 +5,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "ops/masters/bundle.h"
 #include "serve/alerts/alert.h"
@@ -17,8 +18,8 @@ class InstalledMaster {
   // `release_dir` is where the binary was deployed. kUsage for another path.
   [[nodiscard]] static Result<InstalledMaster> at(const std::string& release_dir);
 
-  // Generates the key on first use.
-  [[nodiscard]] Result<std::string> publicKey() const;
+  // The Ed25519 key, and then the ECDSA key. Each is generated on first use.
+  [[nodiscard]] Result<std::vector<std::string>> publicKeys() const;
   std::string bundledFile(std::string_view name) const;
   static ssh::SshPolicy sshPolicy();
 

@@ -36,7 +36,7 @@ class InstalledMastersTest(FailureCase):
         installed = self.c.json("serve", "--install")
         self.assertEqual(installed["masters"], ["host1", "host2", "host3"])
         self.assertTrue(path.read_bytes().startswith(before[2] + b"\nrestrict,command="))
-        self.assertEqual(path.read_bytes().count(b"\nrestrict,command="), 3)
+        self.assertEqual(path.read_bytes().count(b"\nrestrict,command="), 6)
         self.assert_key_runs_no_shell()
         self.assertNotIn("login", master_log(self.c, 1))
 

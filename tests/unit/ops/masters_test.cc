@@ -26,6 +26,15 @@ TEST_CASE("masters: only this cluster's lines of authorized_keys change") {
   CHECK(withAuthorizedLines("", "demo", lines) == lines.front() + "\n");
 }
 
+TEST_CASE("masters: an ECDSA key stays where builds before 0.10.0 ignore it") {
+  const MasterKeys first{{HostName("a"), "ssh-ed25519 AAAA"}};
+  const MasterKeys second{{HostName("a"), "ecdsa-sha2-nistp256 BBBB"}};
+  const std::vector<std::string> lines = authorizedLines("demo", "/opt/x", first, second);
+  CHECK(lines.at(1).ends_with(" BBBB clusterctl-master:demo:a ecdsa"));
+  CHECK(withAuthorizedLines(withAuthorizedLines("", "demo", lines), "demo", {}).empty());
+  CHECK_FALSE(isMasterKey(second.begin()->second));
+}
+
 TEST_CASE("masters: a root cannot end the forced command") {
   CHECK(authorizedLines("demo", "/h/a\" b", {{HostName("a"), "ssh-ed25519 AAAA"}}).front() ==
         R"(restrict,command="echo clusterctl-relay; exec '/h/a\" b/shim/bin/clusterctl-shim' )"
