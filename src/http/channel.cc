@@ -59,7 +59,8 @@ void loadSystemRoots(SSL_CTX* context) {
     return;
   for (const char* bundle :
        {"/etc/ssl/certs/ca-certificates.crt", "/etc/pki/tls/certs/ca-bundle.crt",
-        "/etc/ssl/ca-bundle.pem", "/etc/ssl/cert.pem"})
+        "/etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem", "/etc/ssl/ca-bundle.pem",
+        "/etc/ssl/cert.pem"})
     if (SSL_CTX_load_verify_file(context, bundle) == 1) return;
 }
 

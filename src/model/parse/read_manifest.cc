@@ -44,12 +44,18 @@ bool isImageVariable(std::string_view name) {
   return !name.empty() && name.find_first_of("= \t\r\n") == std::string_view::npos;
 }
 
+// NAME, or NAME@DOMAIN as sssd calls the users of a directory.
 bool isUserName(std::string_view text) {
   const auto taken = [](char c) {
     return isUpper(c) || isLower(c) || isDigit(c) || c == '_' || c == '-' || c == '.';
   };
-  return !text.empty() && text.size() <= 32 && text[0] != '-' && text[0] != '.' &&
-         std::all_of(text.begin(), text.end(), taken);
+  const auto is_part = [&](std::string_view part, size_t longest) {
+    return !part.empty() && part.size() <= longest && part[0] != '-' && part[0] != '.' &&
+           std::all_of(part.begin(), part.end(), taken);
+  };
+  const size_t at = text.find('@');
+  if (at == std::string_view::npos) return is_part(text, 32);
+  return is_part(text.substr(0, at), 64) && is_part(text.substr(at + 1), 190);
 }
 
 // YAML 1.2 writes octal numbers as 0o644.

@@ -84,6 +84,8 @@ constexpr ValueVersion kValueVersions[] = {
      [](const Inventory& inventory, const Manifest& one) {
        return namesTmpDir(one, inventory.templates);
      }},
+    {"user name with a domain", "0.10.0",
+     [](const Inventory&, const Manifest& one) { return one.user.find('@') != std::string::npos; }},
     {"name of a real-time signal", "0.5.0",
      [](const Inventory&, const Manifest& one) {
        return std::ranges::any_of(std::array{"stop", "reload"}, [&](const char* key) {

@@ -1430,7 +1430,7 @@ R"json({
    }
   },
   "user": {
-   "description": "The user that runs the service. `auto` is a system account of the service or application, which a root shim creates. Users from NSS, such as LDAP users, are accepted. Default: the shim's user.",
+   "description": "The user that runs the service. `auto` is a system account of the service or application, which a root shim creates. Users from NSS, such as `orders@corp.example.com` from LDAP, are accepted. Default: the shim's user.",
    "type": [
     "string",
     "number",
