@@ -57,6 +57,18 @@ struct TcpListener {
   bool operator==(const TcpListener&) const = default;
 };
 
+// What the host does to a running instance. Only instances with such a fact are listed.
+struct InstanceExam {
+  std::string service{};
+  int index = 0;
+  std::vector<std::string>
+      replaced_files{};       // the host's libraries and programs that it still maps
+  std::string ipc_user{};     // its user, if logind removes that user's shared memory at a logout
+  uint64_t memory_limit = 0;  // set, with `swapped`, if it exceeds this limit through swap
+  uint64_t swapped = 0;
+  bool operator==(const InstanceExam&) const = default;
+};
+
 struct DoctorReply {
   WallTime now{};
   std::string boot_hook;  // "systemd", "cron.d", "crontab"; empty: none
@@ -84,6 +96,11 @@ struct DoctorReply {
   std::vector<DiskUse> disks{};
   // Each of `problems` in two parts: the damage, and its repair. Empty before 0.7.0.
   std::map<std::string, std::string> repairs{};
+  // "systemd-coredump" or "apport", if it gets the cores and the shim copies them from its store.
+  std::string core_collector{};
+  std::optional<uint64_t> collector_limit{};  // bytes of a core that systemd-coredump stores
+  bool has_fapolicyd = false;                 // it runs, and has no rule for ROOT
+  std::vector<InstanceExam> instances{};
 };
 
 // ---- connections -------------------------------------------------------------------------------

@@ -347,7 +347,14 @@ CCTL_FIELDS(Core) {
 CCTL_FIELDS(CoreReadRequest) { v("instance", m.instance), v("name", m.name); }
 CCTL_FIELDS(DoctorRequest) {}
 CCTL_FIELDS(TcpListener) { v("address", m.address), v("port", m.port); }
+CCTL_FIELDS(InstanceExam) {
+  v("service", m.service), v("index", m.index), v.maybe("replaced_files", m.replaced_files);
+  v.maybe("ipc_user", m.ipc_user), v.maybe("memory_limit", m.memory_limit);
+  v.maybe("swapped", m.swapped);
+}
 CCTL_FIELDS(DoctorReply) {
+  v.maybe("core_collector", m.core_collector), v.maybe("collector_limit", m.collector_limit);
+  v.maybe("has_fapolicyd", m.has_fapolicyd), v.maybe("instances", m.instances);
   v.maybe("lacks_restic", m.lacks_restic), v.maybe("repairs", m.repairs);
   v("now", m.now), v.maybe("listeners", m.listeners), v.maybe("boot_hook", m.boot_hook);
   v.maybe("boot_hook_problem", m.boot_hook_problem), v.maybe("core_pattern", m.core_pattern);

@@ -21,7 +21,7 @@ set -e
 /busybox mkdir -p /dev /disk
 /busybox mount -t devtmpfs dev /dev
 /busybox depmod
-/busybox modprobe -a virtio_mmio virtio_blk virtio_net crc32c_generic ext4
+/busybox modprobe -a {bus} virtio_blk virtio_net crc32c_generic ext4
 /busybox ip address add 10.0.2.15/24 dev eth0
 /busybox ip link set eth0 up
 /busybox mount -t ext4 /dev/vda /disk
@@ -62,7 +62,7 @@ def configure(root):
     shutil.copy(root / "root/.ssh/id_ed25519.pub", root / "root/.ssh/authorized_keys")
 
 
-def write_initrd(root, tree, path):
+def write_initrd(root, tree, path, bus):
     installed, = root.glob("lib/modules/*")
     modules = tree / installed.relative_to(root)
     modules.mkdir(parents=True)
@@ -70,20 +70,20 @@ def write_initrd(root, tree, path):
         for file in installed.rglob(pattern):
             shutil.copy(file, modules)
     shutil.copy(root / "bin/busybox", tree)
-    (tree / "init").write_text(INIT)
+    (tree / "init").write_text(INIT.format(bus=bus))
     (tree / "init").chmod(0o755)
     output_of("sh", "-c", 'find . | cpio -o -H newc -O "$0"', path, cwd=tree)
 
 
-def build(image):
+def build(image, architecture="arm64", packages=PACKAGES, bus="virtio_mmio"):
     """Creates root/, initrd and vmlinuz in the directory `image`, unless an earlier call finished that."""
     if (image / "vmlinuz").exists():
         return
     shutil.rmtree(image, ignore_errors=True)
     root = image / "root"
-    unpack(debian_archive.download("arm64", PACKAGES, image / "apt", dependencies=True), root)
+    unpack(debian_archive.download(architecture, packages, image / "apt", dependencies=True), root)
     configure(root)
-    write_initrd(root, image / "initramfs", image / "initrd")
+    write_initrd(root, image / "initramfs", image / "initrd", bus)
     for unused in image / "apt", image / "initramfs", root / "usr/lib/modules":
         shutil.rmtree(unused)
     next(root.glob("boot/vmlinuz-*")).rename(image / "vmlinuz")

@@ -162,16 +162,26 @@ std::string adviceFor(Context& context, ops::HostConnection& host,
                       const std::optional<Crash>& crash) {
   const auto reply = host.shim->call<protocol::DoctorReply>(
       protocol::DoctorRequest{}, Deadline::in(ops::kRequestTimeout), &context.cancel());
-  if (!reply || !reply->core_pattern.starts_with('|')) return {};
+  if (!reply) return {};
   const std::string& pattern = reply->core_pattern;
+  if (!pattern.starts_with('|') && !pattern.starts_with('@')) return {};
+  const std::string copying = reply->core_collector.empty()
+                                  ? ""
+                                  : fmt::format(
+                                        "\n  {}: a large core appears once it is copied, if it "
+                                        "takes at most half of the free space",
+                                        host.name);
   if (pattern.find("apport") != std::string::npos)
-    return fmt::format(
-        "\n  {}: core_pattern gives cores to apport: look in /var/lib/apport/coredump", host.name);
-  if (pattern.find("systemd-coredump") == std::string::npos)
+    return copying +
+           fmt::format(
+               "\n  {}: core_pattern gives cores to apport: look in /var/lib/apport/coredump",
+               host.name);
+  if (reply->core_collector.empty() && pattern.find("systemd-coredump") == std::string::npos)
     return fmt::format("\n  {}: core_pattern gives cores to \"{}\": look there", host.name,
                        printable(pattern));
   const std::string which = crash ? std::to_string(crash->exit.pid) : "PID";
-  return fmt::format("\n  {}: core_pattern gives cores to systemd-coredump: clusterctl {}",
+  return copying +
+         fmt::format("\n  {}: core_pattern gives cores to systemd-coredump: clusterctl {}",
                      host.name, ops::coreDumpCommand(host.name.str(), which));
 }
 

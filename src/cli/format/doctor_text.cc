@@ -39,6 +39,14 @@ std::string pipedCoresText(const std::string& services, const std::string& patte
   return fmt::format("cores of {} are given to \"{}\"", services, pattern);
 }
 
+std::string collectorLimitText(const std::string& services, const Finding& finding) {
+  if (finding.detail == "apport")
+    return fmt::format("apport deletes a core of {} that is larger than limits.core", services);
+  if (finding.limit == 0) return fmt::format("{} stores no core of {}", finding.detail, services);
+  return fmt::format("{} cuts off or drops a core of {} that is larger than {}", finding.detail,
+                     services, humanSize(finding.limit));
+}
+
 }  // namespace
 
 FindingText findingText(const Inventory& inventory, const Finding& finding) {
@@ -96,6 +104,26 @@ FindingText findingText(const Inventory& inventory, const Finding& finding) {
               fmt::format(
                   "cores of {} can have {} at most, the hard limit that the shim was started with",
                   names, humanSize(finding.limit))};
+    case Trouble::kCollectorLimit:
+      return {"core", collectorLimitText(names, finding)};
+    case Trouble::kFixedPortOverlap:
+      return {"ports",
+              fmt::format("outgoing connections get the ports {}-{}, so one may take the "
+                          "fixed port {} while its service restarts",
+                          finding.amount, finding.limit, fmt::join(finding.names, " or "))};
+    case Trouble::kReplacedLibrary:
+      return {"libraries",
+              fmt::format("{} still uses {}, which an update has replaced", names, detail)};
+    case Trouble::kRemoveIpc:
+      return {"ipc", fmt::format("logind removes the shared memory of {} whenever {} logs out, "
+                                 "also after a clusterctl command (RemoveIPC)",
+                                 names, detail)};
+    case Trouble::kSwapped:
+      return {"swap", fmt::format("{} exceeds its limits.memory of {}, with {} in swap", names,
+                                  humanSize(finding.limit), humanSize(finding.amount))};
+    case Trouble::kFapolicyd:
+      return {"fapolicyd", "fapolicyd is running, and may refuse to execute the programs below " +
+                               inventory.root};
     case Trouble::kPortsOverlap:
       return {"ports", fmt::format("the pool {}-{} overlaps the ports of outgoing connections, "
                                    "{}-{}: these may take a service's port while it restarts",

@@ -31,24 +31,30 @@ enum class Trouble {
   kCoresOverwritten,  // the same
   kCoresPiped,        // the same
   kCoresLimited,      // names: services that want larger cores; limit: bytes
+  kCollectorLimit,    // the same; detail: the collector
   kPortsOverlap,      // detail: ip_local_reserved_ports; amount, limit: ip_local_port_range
-  kLimitsIgnored,     // names: services with limits on memory or processors; detail: why
-  kTooManyFiles,      // names: services; amount: what is asked for, limit: what may be had
-  kLimitTooHigh,      // names: services; detail: which; limit: what may be had
-  kCannotBecome,      // names: services that name another user; detail: whom the shim runs as
-  kNoUser,            // names: services that name a user whom the host lacks; detail: the user
-  kNotRoot,           // become: sudo, but the shim is not root; detail: whom it runs as
-  kNoProxy,           // an ingress host lacks HAProxy, or has the old version in `detail`
-  kProxyFlaw,         // detail: a fault of its HAProxy version that visitors can meet
-  kNoRestic,          // names: services with `backup` that may run there
-  kNoBackup,          // of no host; names: stateful services that do not set `backup`
-  kEmptyBackup,       // names: instances
-  kOldDefaults,       // names: services with a generation from before 0.6.0; detail: a command
-  kContainers,        // detail: what a trial start showed, in the shim's words
-  kExposedPort,       // detail: the problem and its remedy
-  kClosedPort,        // the same
-  kProblem,           // of the common list; names: its subject; detail: its cause
-  kDamaged,           // detail: what, in the shim's words
+  kFixedPortOverlap,  // the same; names: the ports
+  kReplacedLibrary,   // names: one instance; detail: the files
+  kRemoveIpc,         // names: instances; detail: their user
+  kSwapped,           // names: one instance; amount: bytes in swap, limit: limits.memory
+  kFapolicyd,
+  kLimitsIgnored,  // names: services with limits on memory or processors; detail: why
+  kTooManyFiles,   // names: services; amount: what is asked for, limit: what may be had
+  kLimitTooHigh,   // names: services; detail: which; limit: what may be had
+  kCannotBecome,   // names: services that name another user; detail: whom the shim runs as
+  kNoUser,         // names: services that name a user whom the host lacks; detail: the user
+  kNotRoot,        // become: sudo, but the shim is not root; detail: whom it runs as
+  kNoProxy,        // an ingress host lacks HAProxy, or has the old version in `detail`
+  kProxyFlaw,      // detail: a fault of its HAProxy version that visitors can meet
+  kNoRestic,       // names: services with `backup` that may run there
+  kNoBackup,       // of no host; names: stateful services that do not set `backup`
+  kEmptyBackup,    // names: instances
+  kOldDefaults,    // names: services with a generation from before 0.6.0; detail: a command
+  kContainers,     // detail: what a trial start showed, in the shim's words
+  kExposedPort,    // detail: the problem and its remedy
+  kClosedPort,     // the same
+  kProblem,        // of the common list; names: its subject; detail: its cause
+  kDamaged,        // detail: what, in the shim's words
 };
 
 enum class Level { kWarning, kBad };

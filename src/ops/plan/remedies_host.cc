@@ -1,5 +1,7 @@
 #include "ops/plan/remedies_host.h"
 
+#include <fmt/ranges.h>
+
 #include "ops/plan/core_dump_command.h"
 #include "ops/plan/remedies_fixed.h"
 #include "protocol/boot_hook.h"
@@ -146,6 +148,28 @@ Remedies forFinding(const Inventory& inventory, const Finding& finding) {
       return byHand(
           "raise it for the login (limits.conf) or the shim's unit (LimitCORE=infinity), and "
           "restart the shim, not through sudo, which sets it to 0");
+    case Trouble::kCollectorLimit:
+      if (finding.detail == "apport") return byHand("set `limits: {core: unlimited}`");
+      return byHand(
+          "put Storage=external, ProcessSizeMax=32G and ExternalSizeMax=32G under [Coredump] in "
+          "/etc/systemd/coredump.conf.d/clusterctl.conf there");
+    case Trouble::kFixedPortOverlap:
+      return bySysctl(fmt::format("net.ipv4.ip_local_reserved_ports={}{}{}", finding.detail,
+                                  finding.detail.empty() ? "" : ",",
+                                  fmt::join(finding.names, ",")));
+    case Trouble::kReplacedLibrary:
+      return {commandStep("Restart it", "restart " + finding.names.front())};
+    case Trouble::kRemoveIpc:
+      return byHand(fmt::format(
+          "run `loginctl enable-linger {}` there as root, or set `user: auto`", finding.detail));
+    case Trouble::kSwapped:
+      return byHand("raise limits.memory, or turn swap off there (swapoff -a, and /etc/fstab)");
+    case Trouble::kFapolicyd:
+      return byHand(fmt::format(
+          "put `allow perm=any all : dir={}/` into /etc/fapolicyd/rules.d/25-clusterctl.rules "
+          "there{}, and run `fagenrules --load`",
+          inventory.root,
+          inventory.root.starts_with('~') ? ", with the home directory for ~" : ""));
     case Trouble::kPortsOverlap:
       return bySysctl(fmt::format("net.ipv4.ip_local_reserved_ports={}{}{}-{}", finding.detail,
                                   finding.detail.empty() ? "" : ",", inventory.ports.first,

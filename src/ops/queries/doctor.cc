@@ -4,6 +4,7 @@
 #include <functional>
 #include <set>
 
+#include "base/append.h"
 #include "base/text.h"
 #include "model/config/unset_keys.h"
 #include "model/parse/reader.h"
@@ -17,6 +18,7 @@
 #include "ops/plan/exposure.h"
 #include "ops/plan/remedies_host.h"
 #include "ops/queries/container_trial.h"
+#include "ops/queries/distribution_findings.h"
 #include "protocol/ingress.h"
 #include "registry/refused_login.h"
 #include "transport/fan_out.h"
@@ -108,19 +110,6 @@ HostExam examine(HostPool& fleet, const HostName& host, const std::vector<HostNa
     exam.error = report.error();
   exam.closed_ports = checkFromOutside(fleet, **connection, exam.instances, cancel);
   return exam;
-}
-
-// "8080,21000-29999", as the kernel shows it.
-bool isReserved(std::string_view reserved, int first, int last) {
-  while (!reserved.empty()) {
-    const std::string_view part = reserved.substr(0, reserved.find(','));
-    reserved.remove_prefix(std::min(part.size() + 1, reserved.size()));
-    const size_t dash = part.find('-');
-    const auto low = parseInteger(part.substr(0, dash));
-    const auto high = dash == std::string_view::npos ? low : parseInteger(part.substr(dash + 1));
-    if (low && high && *low <= first && last <= *high) return true;
-  }
-  return false;
 }
 
 class Judge {
@@ -260,6 +249,7 @@ class Judge {
     judgePorts(reply);
     addExposedPorts({exam_.hello.addresses, reply.listeners});
     judgeLimits(reply);
+    appendTo(findings_, findDistributionTroubles(exam_.host, services_, reply));
     for (const std::string& problem : reply.problems) addDamage(reply, problem);
   }
 
@@ -317,7 +307,7 @@ class Judge {
   // Only where a service asks for cores: others have no use for them.
   void judgeCores(const protocol::DoctorReply& reply) {
     auto names = servicesWith([](const Manifest& one) { return one.limits.core.value_or(0) > 0; });
-    if (names.empty()) return;
+    if (names.empty() || !reply.core_collector.empty()) return;
     const std::string& pattern = reply.core_pattern;
     const auto has = [&](const char* part) { return pattern.find(part) != std::string::npos; };
     const bool piped = pattern.starts_with('|') || pattern.starts_with('@');

@@ -14,6 +14,7 @@
 #include "base/file.h"
 #include "base/text.h"
 #include "model/core/host_paths.h"
+#include "shim/control/distribution_exam.h"
 #include "shim/install/boot_hook.h"
 #include "shim/launch/host_plans.h"
 #include "shim/nat/host_setup.h"
@@ -222,6 +223,7 @@ protocol::DoctorReply examineHost(const Host& host, const std::string& proc) {
   std::tie(reply.local_port_low, reply.local_port_high) =
       parseLocalPortRange(lineOf(proc + "/sys/net/ipv4/ip_local_port_range"));
   reply.local_ports_reserved = lineOf(proc + "/sys/net/ipv4/ip_local_reserved_ports");
+  examineDistribution(host, reply);
   noteDisk(host.root, reply);
   reply.nofile_hard = mostFiles(proc);
   reply.core_hard = hardLimit(RLIMIT_CORE);

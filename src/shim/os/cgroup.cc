@@ -200,6 +200,21 @@ uint64_t Cgroups::killedForMemory(const std::string& name) {
   return count;
 }
 
+Cgroups::MemoryUse Cgroups::memoryUse(const std::string& name) {
+  kind();
+  if (memory_.above.empty()) return {};
+  const auto number = [&](const char* file, const std::string& label) {
+    const std::string path = fmt::format("{}/{}/{}", parentOf(memory_), flat(name), file);
+    const std::string text = "\n" + readFile(path, 1U << 16).value_or("");
+    uint64_t value = 0;
+    if (const size_t at = text.find("\n" + label); at != std::string::npos)
+      std::from_chars(text.data() + at + 1 + label.size(), text.data() + text.size(), value);
+    return value;
+  };
+  if (unified_) return {number("memory.stat", "anon "), number("memory.swap.current", "")};
+  return {number("memory.stat", "total_rss "), number("memory.stat", "total_swap ")};
+}
+
 // With version 1, a relative path starts at the caller's own group.
 std::string Cgroups::runtimePath(const std::string& name) {
   kind();

@@ -47,6 +47,12 @@ class Cgroups {
   std::vector<int> members(const std::string& name);
   // How many processes of it the kernel has killed since it was made, for want of memory.
   uint64_t killedForMemory(const std::string& name);
+  // Bytes of its processes' own memory, without the cache of files. 0 if the kernel does not say.
+  struct MemoryUse {
+    uint64_t resident = 0;
+    uint64_t swapped = 0;
+  };
+  MemoryUse memoryUse(const std::string& name);
   // Removes it; one with processes stays.
   void remove(const std::string& name);
 

@@ -19,6 +19,7 @@
 #include "shim/platform/generation_output.h"
 #include "shim/platform/tree_members.h"
 #include "shim/releases/generation_files.h"
+#include "shim/supervise/collected_cores.h"
 #include "shim/supervise/crash_files.h"
 
 namespace cctl::shim {
@@ -420,6 +421,14 @@ class HostTree final : public ProcessTree {
         (report.signal && report.signal != SIGKILL && spec_.leavesCores()))
       report.core_file = collectCore(host_.root, readCorePattern(), process, &host_.loop);
     report.core = report.core || !report.core_file.empty();
+    if (spec_.leavesCores() && (report.core || !exit.hasStatus())) {
+      process.start_ticks = main_.start_ticks;
+      process.core_limit = *spec_.limit_core;
+      if (const int worker = startCopyFromCollector(host_.root, readCorePattern(), process);
+          worker > 0) {
+        const Child reaped_later(host_.loop, worker, Fd());
+      }
+    }
     return exit;
   }
 

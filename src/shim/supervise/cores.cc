@@ -8,14 +8,17 @@
 #include <cerrno>
 #include <charconv>
 #include <csignal>
+#include <list>
 #include <map>
 
 #include "base/core_file.h"
 #include "base/file.h"
 #include "model/core/host_paths.h"
 #include "model/core/mapped_path.h"
+#include "shim/launch/child.h"
 #include "shim/releases/generation_files.h"
 #include "shim/releases/linked_release.h"
+#include "shim/supervise/collected_cores.h"
 #include "shim/supervise/crash_files.h"
 
 namespace cctl::shim {
@@ -28,7 +31,8 @@ using protocol::EventKind;
 constexpr std::string_view kPrefix = "core.";
 constexpr std::string_view kReportPrefix = "hs_err_pid";
 constexpr std::string_view kReportSuffix = ".log";
-constexpr Millis kSlack{2'000};  // between a file's time and the shim's own clock readings
+constexpr Millis kSlack{2'000};      // between a file's time and the shim's own clock readings
+constexpr Millis kCopyWait{10'000};  // for copies from a collector; a client waits 15 s
 constexpr size_t kJournalBatch = 256;
 constexpr size_t kMostNote = 4096;
 
@@ -260,7 +264,8 @@ class Cores final : public Request, public std::enable_shared_from_this<Cores> {
     if (!events.empty()) after_ = events.back().seq;
     if (events.size() == kJournalBatch) return next();
     collectLeft();
-    tell();
+    if (copies_.empty()) return tell();
+    copy_timer_ = host_.loop.after(kCopyWait, [this] { tell(); });
   }
 
  private:
@@ -289,11 +294,24 @@ class Cores final : public Request, public std::enable_shared_from_this<Cores> {
         CrashedProcess process{
             ref, event.version, exit.pid, exit.signal.value_or(0), exit.at - exit.uptime, exit.at};
         process.is_found_by_listing = true;
-        if (const auto spec = readGeneration(host_.root, ref, event.generation))
+        process.start_ticks = exit.start_ticks;
+        if (const auto spec = readGeneration(host_.root, ref, event.generation)) {
           process.working_dirs = {startDirOf(host_.root, *spec)};
+          process.core_limit = spec->leavesCores() ? *spec->limit_core : 0;
+        }
         collectCrashReport(host_.root, process, &host_.loop);
         if (exit.core) collectCore(host_.root, pattern, process, &host_.loop);
+        if (exit.core) awaitCopy(startCopyFromCollector(host_.root, pattern, process));
       }
+  }
+
+  void awaitCopy(int worker) {
+    if (worker < 0) return;
+    copies_.emplace_back(host_.loop, worker, openPidfd(worker), [this](const auto&) {
+      const auto has_ended = [](const Child& copy) { return copy.pid() == 0; };
+      if (copy_timer_.pending() && std::all_of(copies_.begin(), copies_.end(), has_ended))
+        copy_timer_ = host_.loop.after(Millis(0), [this] { tell(); });
+    });
   }
 
   void tell() {
@@ -391,6 +409,8 @@ class Cores final : public Request, public std::enable_shared_from_this<Cores> {
   Responder responder_;
   uint64_t after_ = 0;
   std::map<protocol::InstanceRef, std::vector<Event>> exits_;
+  std::list<Child> copies_;  // they continue after the reply
+  Timer copy_timer_;
 };
 
 class FileRead final : public Request, public std::enable_shared_from_this<FileRead> {

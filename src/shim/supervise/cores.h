@@ -21,7 +21,7 @@ struct CorePattern {
   std::string text;       // /proc/sys/kernel/core_pattern, without the newline
   bool uses_pid = false;  // /proc/sys/kernel/core_uses_pid: ".PID" where the pattern has no %p
 
-  // Given to a program or a socket, and not ours to find.
+  // Given to a program or a socket; see collected_cores.h.
   bool piped() const { return text.starts_with('|') || text.starts_with('@'); }
   // False when no core is kept anywhere.
   bool writes() const { return (!text.empty() || uses_pid) && text != "/dev/null"; }
@@ -38,6 +38,8 @@ struct CrashedProcess {
   WallTime ended{};
   std::set<std::string> working_dirs{};  // that it may have had; none: the data directory of `ref`
   bool is_found_by_listing = false;      // which deletes no older file to make room
+  uint64_t start_ticks = 0;              // 0: unknown
+  uint64_t core_limit = UINT64_MAX;      // bytes of a copy from a collector; 0: make none
 };
 // What this generation runs: relative to the release, or absolute.
 std::string programOf(const std::string& root, const protocol::GenerationSpec& spec);

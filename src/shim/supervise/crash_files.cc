@@ -86,21 +86,6 @@ std::set<std::string> workingDirsOf(const std::string& root, const CrashedProces
 
 // ---- Keeping a file ----
 
-void removeOldCrashFiles(const std::string& dir, bool are_reports) {
-  std::vector<std::pair<WallTime, std::string>> kept;
-  for (const std::string& name : namesOrNone(dir)) {
-    struct stat info {};
-    const auto parsed = are_reports ? parseReportFileName(name) : parseCoreFileName(name);
-    if (parsed && ::lstat(paths::join(dir, name).c_str(), &info) == 0)
-      kept.emplace_back(timeOfKeptFile(parsed, info), name);
-  }
-  std::sort(kept.begin(), kept.end());
-  for (size_t i = 0; i + kMaxCores < kept.size(); ++i) {
-    ::unlink(paths::join(dir, executableNoteOf(kept[i].second)).c_str());
-    ::unlink(paths::join(dir, kept[i].second).c_str());
-  }
-}
-
 // Most of a core may be holes, and they stay holes.
 bool copyWithHoles(int from, int to, off_t size) {
   std::string block(1U << 16, '\0');
@@ -231,6 +216,21 @@ void collectFromWorkingDir(const Host& host, const protocol::InstanceRef& ref,
 }
 
 }  // namespace
+
+void removeOldCrashFiles(const std::string& dir, bool are_reports) {
+  std::vector<std::pair<WallTime, std::string>> kept;
+  for (const std::string& name : namesOrNone(dir)) {
+    struct stat info {};
+    const auto parsed = are_reports ? parseReportFileName(name) : parseCoreFileName(name);
+    if (parsed && ::lstat(paths::join(dir, name).c_str(), &info) == 0)
+      kept.emplace_back(timeOfKeptFile(parsed, info), name);
+  }
+  std::sort(kept.begin(), kept.end());
+  for (size_t i = 0; i + kMaxCores < kept.size(); ++i) {
+    ::unlink(paths::join(dir, executableNoteOf(kept[i].second)).c_str());
+    ::unlink(paths::join(dir, kept[i].second).c_str());
+  }
+}
 
 std::string startDirOf(const std::string& root, const protocol::GenerationSpec& spec) {
   if (spec.container) return usedDataDir(root, spec);

@@ -17,6 +17,9 @@ namespace cctl::shim {
 
 constexpr size_t kMaxCores = 5;  // of one instance, and as many crash reports
 
+// Keeps the newest kMaxCores cores, or crash reports, of a core directory.
+void removeOldCrashFiles(const std::string& dir, bool are_reports);
+
 // The directory in which the generation's processes start.
 std::string startDirOf(const std::string& root, const protocol::GenerationSpec& spec);
 

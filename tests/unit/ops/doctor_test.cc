@@ -249,6 +249,39 @@ TEST_CASE("doctor: the pool of ports against those of outgoing connections") {
   }
 }
 
+TEST_CASE("doctor: a collector of cores matters only by its limit") {
+  HostExam exam = healthy();
+  exam.reply->core_pattern = "|/usr/lib/systemd/systemd-coredump %P";
+  exam.reply->core_collector = "systemd-coredump";
+  exam.reply->collector_limit = 32 * kGiB;
+  CHECK(judged(exam, kWantsCores).empty());
+  exam.reply->collector_limit = kGiB;
+  CHECK(only(exam, kWantsCores).trouble == Trouble::kCollectorLimit);
+  CHECK(judged(exam, "limits: {core: 1G}\n").empty());
+  exam.reply->core_collector = "apport";
+  exam.reply->collector_limit.reset();
+  CHECK(judged(exam, kWantsCores).empty());
+  CHECK(only(exam, "limits: {core: 1G}\n").detail == "apport");
+}
+
+TEST_CASE("doctor: a fixed port that an outgoing connection may get") {
+  HostExam exam = healthy();
+  CHECK(judged(exam, "ports: {grpc: 8080}\n").empty());
+  CHECK(only(exam, "ports: {grpc: 50051}\n").names == std::vector<std::string>{"50051"});
+  exam.reply->local_ports_reserved = "80,50051";
+  CHECK(judged(exam, "ports: {grpc: 50051}\n").empty());
+}
+
+TEST_CASE("doctor: swap and logind give warnings") {
+  HostExam exam = healthy();
+  exam.reply->instances = {{.service = "s", .index = 1, .memory_limit = kGiB, .swapped = 5}};
+  CHECK(only(exam).trouble == Trouble::kSwapped);
+  CHECK(only(exam).level == Level::kWarning);
+  exam.reply->instances = {{.service = "s", .index = 0, .ipc_user = "deploy"},
+                           {.service = "s", .index = 1, .ipc_user = "deploy"}};
+  CHECK(only(exam).names == std::vector<std::string>{"s/0", "s/1"});
+}
+
 TEST_CASE("doctor: limits that this host cannot apply") {
   HostExam exam = healthy();
   exam.reply->hard_limits = {{"nproc", 100}, {"memlock", 65'536}};

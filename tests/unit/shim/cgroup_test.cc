@@ -81,6 +81,19 @@ TEST_CASE("the kernel's log is read only after a new kill, and only from where i
   CHECK_FALSE(kills.hasKilled(99, 0));
 }
 
+TEST_CASE("cgroups 2: a group's memory in swap is read apart from the rest") {
+  Tree tree;
+  tree.group("");
+  tree.group("clusterctl-d/svc.0.3");
+  REQUIRE(
+      replaceFile(tree.path("clusterctl-d/svc.0.3/memory.stat"), "anon 70\nfile 9\nanon_thp 1\n"));
+  REQUIRE(replaceFile(tree.path("clusterctl-d/svc.0.3/memory.swap.current"), "30\n"));
+  Cgroups cgroups(tree.mount(), "0::/\n", "d");
+  CHECK(cgroups.memoryUse("svc/0/3").resident == 70);
+  CHECK(cgroups.memoryUse("svc/0/3").swapped == 30);
+  CHECK(cgroups.memoryUse("svc/0/4").swapped == 0);
+}
+
 TEST_CASE("cgroups 2: who only asks changes nothing") {
   Tree tree;
   tree.group("");

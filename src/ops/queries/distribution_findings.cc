@@ -1,0 +1,113 @@
+#include "ops/queries/distribution_findings.h"
+
+#include <fmt/ranges.h>
+
+#include <algorithm>
+#include <map>
+#include <set>
+
+#include "base/text.h"
+#include "model/core/utf8.h"
+#include "model/parse/reader.h"
+#include "model/parse/schema.h"
+
+namespace cctl::ops {
+namespace {
+
+// systemd's own default, which only the largest processes reach.
+constexpr uint64_t kAmpleCollectorLimit = uint64_t{32} << 30;
+
+Finding hostWarning(const HostName& host, Trouble trouble, std::string detail = {},
+                    std::vector<std::string> names = {}) {
+  return {host, trouble, Level::kWarning, std::move(detail), std::move(names)};
+}
+
+// apport's limit is `limits.core` itself, and it deletes a larger core instead of cutting it.
+bool losesLargeCores(const Manifest& manifest, const protocol::DoctorReply& reply) {
+  const uint64_t wanted = manifest.limits.core.value_or(0);
+  if (wanted == 0 || manifest.container) return false;
+  if (reply.core_collector == "apport") return wanted < kAmpleCollectorLimit;
+  return reply.collector_limit && *reply.collector_limit < std::min(wanted, kAmpleCollectorLimit);
+}
+
+void addCollectorLimit(const HostName& host, const std::vector<const Manifest*>& services,
+                       const protocol::DoctorReply& reply, std::vector<Finding>& findings) {
+  Finding finding = hostWarning(host, Trouble::kCollectorLimit, reply.core_collector);
+  finding.limit = reply.collector_limit.value_or(0);
+  for (const Manifest* manifest : services)
+    if (losesLargeCores(*manifest, reply)) finding.names.push_back(manifest->service.str());
+  if (!finding.names.empty()) findings.push_back(std::move(finding));
+}
+
+void addFixedPorts(const HostName& host, const std::vector<const Manifest*>& services,
+                   const protocol::DoctorReply& reply, std::vector<Finding>& findings) {
+  std::set<int> ports;
+  for (const Manifest* manifest : services)
+    for (const Port& port : manifest->ports)
+      if (const int number = port.fixed.value_or(0);
+          number > 0 && number >= reply.local_port_low && number <= reply.local_port_high &&
+          !isReserved(reply.local_ports_reserved, number, number))
+        ports.insert(number);
+  if (ports.empty()) return;
+  Finding finding = hostWarning(host, Trouble::kFixedPortOverlap, reply.local_ports_reserved);
+  for (const int number : ports) finding.names.push_back(std::to_string(number));
+  finding.amount = static_cast<uint64_t>(reply.local_port_low);
+  finding.limit = static_cast<uint64_t>(reply.local_port_high);
+  findings.push_back(std::move(finding));
+}
+
+// "libc.so.6, libm.so.6, libz.so.1 and 2 other files"
+std::string listReplacedFiles(const std::vector<std::string>& paths) {
+  constexpr size_t kNamed = 3;
+  std::vector<std::string> names;
+  for (const std::string& path : paths)
+    if (names.size() < kNamed) names.push_back(printable(path.substr(path.rfind('/') + 1)));
+  const size_t rest = paths.size() - names.size();
+  return fmt::format("{}{}", fmt::join(names, ", "),
+                     rest == 0 ? "" : " and " + counted(rest, "other file"));
+}
+
+void addInstanceFindings(const HostName& host, const protocol::DoctorReply& reply,
+                         std::vector<Finding>& findings) {
+  std::map<std::string, std::vector<std::string>> by_login;
+  for (const protocol::InstanceExam& one : reply.instances) {
+    const std::string id = InstanceId{ServiceName(one.service), one.index}.text();
+    if (!one.replaced_files.empty())
+      findings.push_back(hostWarning(host, Trouble::kReplacedLibrary,
+                                     listReplacedFiles(one.replaced_files), {id}));
+    if (!one.ipc_user.empty()) by_login[one.ipc_user].push_back(id);
+    if (one.swapped == 0) continue;
+    findings.push_back(hostWarning(host, Trouble::kSwapped, "", {id}));
+    findings.back().amount = one.swapped;
+    findings.back().limit = one.memory_limit;
+  }
+  for (const auto& [login, ids] : by_login)
+    findings.push_back(hostWarning(host, Trouble::kRemoveIpc, login, ids));
+}
+
+}  // namespace
+
+bool isReserved(std::string_view reserved, int first, int last) {
+  while (!reserved.empty()) {
+    const std::string_view part = reserved.substr(0, reserved.find(','));
+    reserved.remove_prefix(std::min(part.size() + 1, reserved.size()));
+    const size_t dash = part.find('-');
+    const auto low = parseInteger(part.substr(0, dash));
+    const auto high = dash == std::string_view::npos ? low : parseInteger(part.substr(dash + 1));
+    if (low && high && *low <= first && last <= *high) return true;
+  }
+  return false;
+}
+
+std::vector<Finding> findDistributionTroubles(const HostName& host,
+                                              const std::vector<const Manifest*>& services,
+                                              const protocol::DoctorReply& reply) {
+  std::vector<Finding> findings;
+  addCollectorLimit(host, services, reply, findings);
+  addFixedPorts(host, services, reply, findings);
+  addInstanceFindings(host, reply, findings);
+  if (reply.has_fapolicyd) findings.push_back(hostWarning(host, Trouble::kFapolicyd));
+  return findings;
+}
+
+}  // namespace cctl::ops
