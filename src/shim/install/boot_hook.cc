@@ -105,13 +105,6 @@ BootHook installCrontab(const std::string& root, const std::string& cluster) {
   return {BootHook::Kind::kCrontab, {}};
 }
 
-Result<void> removeCrontab(const std::string& cluster) {
-  const auto before = ownCrontab();
-  if (!before) return before.error().code == Code::kRefused ? Result<void>() : fail(before.error());
-  const std::string after = crontabWithout(*before, cluster);
-  return after == *before ? Result<void>() : setCrontab(after);
-}
-
 // If the unit is refused, logoutRisk() tells the operator.
 BootHook installWithoutRoot(const std::string& root, const std::string& cluster) {
   const UserUnit unit = findUserUnit(cluster);
@@ -289,6 +282,13 @@ bool hostGoesDown() {
 BootHook installBootHook(const std::string& root, const std::string& cluster) {
   if (underSystemd()) return installUnit(root, cluster);
   return ::geteuid() == 0 ? installCronFile(root, cluster) : installWithoutRoot(root, cluster);
+}
+
+Result<void> removeCrontab(const std::string& cluster) {
+  const auto before = ownCrontab();
+  if (!before) return before.error().code == Code::kRefused ? Result<void>() : fail(before.error());
+  const std::string after = crontabWithout(*before, cluster);
+  return after == *before ? Result<void>() : setCrontab(after);
 }
 
 Result<void> removeBootHook(const std::string&, const std::string& cluster) {

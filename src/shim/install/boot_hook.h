@@ -17,6 +17,8 @@ struct BootHook {
 // the kind is then kNone. Does not start anything.
 BootHook installBootHook(const std::string& root, const std::string& cluster);
 [[nodiscard]] Result<void> removeBootHook(const std::string& root, const std::string& cluster);
+// The part of removeBootHook() that concerns the crontab of a login other than root.
+[[nodiscard]] Result<void> removeCrontab(const std::string& cluster);
 
 // What is in place by now. The kind is what would start the shim; the reason says why that will not
 // work, or why there is nothing. `proc`: where processes are looked for. Asks crontab(1), two

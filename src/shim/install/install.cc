@@ -27,6 +27,7 @@
 #include "shim/install/identity.h"
 #include "shim/install/purge.h"
 #include "shim/install/rootless.h"
+#include "shim/install/unit_trial.h"
 #include "shim/nat/host_setup.h"
 #include "shim/os/proc.h"
 #include "shim/os/spawn.h"
@@ -211,8 +212,9 @@ Result<void> bringUp(const InstallRequest& request, bool systemd) {
   if (!systemd) return startDaemon(request.root).map([](bool) {});
   CCTL_CHECK(systemctl("restart", request.cluster));
   if (await([&] { return greet(request.root).has_value(); }, kAnswerTime)) return {};
-  return fail(Code::kTimeout, "the shim does not answer; see `systemctl {}status {}`",
-              ::geteuid() == 0 ? "" : "--user ", paths::bootUnit(request.cluster));
+  return fail(Code::kTimeout, "the shim does not answer; see `systemctl {}status {}`{}",
+              ::geteuid() == 0 ? "" : "--user ", paths::bootUnit(request.cluster),
+              ::geteuid() == 0 ? selinuxAdvice(request.root) : "");
 }
 
 // The running shim goes on as the new executable, its services and its anchor's pid staying what
@@ -378,6 +380,11 @@ Result<InstallOutcome> install(const InstallRequest& request) {
   if (installed > thisBuild()) return leaveNewer(request, installed);
   CCTL_CHECK(checkStateFormat(paths::stateFile(request.root)));
   if (const std::optional<User> login = rootlessOwner(request.root)) {
+    if (request.boot_hook && underSystemd()) {
+      CCTL_TRY(const std::string digest, sha256HexOfFile("/proc/self/exe"));
+      CCTL_TRY(const std::string binary, placeSelf(request.root, digest));
+      CCTL_CHECK(tryStartAsUnit(request.root, binary));
+    }
     CCTL_CHECK(beginChangeToRoot(request.root, *login));
     CCTL_CHECK(takeDown(request.root, false, kUpgrade));
     CCTL_CHECK(passShimToRoot(request.root, *login));

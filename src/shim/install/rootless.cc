@@ -16,6 +16,7 @@
 #include "shim/forward/message_channel.h"
 #include "shim/install/boot_hook.h"
 #include "shim/install/identity.h"
+#include "shim/install/user_unit.h"
 #include "shim/links/forwarder_process.h"
 #include "shim/logs/log_file.h"
 #include "shim/releases/default_user.h"
@@ -85,6 +86,14 @@ Result<void> passTreeToRoot(const std::string& root, const std::string& below, u
   return {};
 }
 
+// A unit whose file is gone loses KillMode=process, so it must have stopped by then. Otherwise,
+// systemd kills the instances when it stops.
+Result<void> retireUserUnit(const std::string& cluster) {
+  const UserUnit unit = findUserUnit(cluster);
+  if (unit.installed) (void)systemctl("stop", cluster);  // the login's manager may not be running
+  return removeUserUnit(unit);
+}
+
 // They obey only their own user. Each frees its ports, and ends with its last connection.
 Result<void> retireForwarders(const std::string& root) {
   SystemClock clock;
@@ -131,7 +140,7 @@ Result<void> beginChangeToRoot(const std::string& root, const User& login) {
   for (const protocol::InstanceStatus& one : running)
     identity.stopped_for_root->insert(one.service);
   CCTL_CHECK(saveIdentity(root, identity));
-  CCTL_CHECK(removeRootlessBootHook(root, identity.cluster));
+  CCTL_CHECK(actAs(login, [&] { return removeCrontab(identity.cluster); }));
   for (const protocol::InstanceStatus& one : running) {
     const protocol::StopRequest request{.instance = {one.service, one.index},
                                         .caller = callerForRoot()};
@@ -141,6 +150,8 @@ Result<void> beginChangeToRoot(const std::string& root, const User& login) {
 }
 
 Result<void> passShimToRoot(const std::string& root, const User& login) {
+  CCTL_TRY(const Identity identity, loadIdentity(root));
+  CCTL_CHECK(actAs(login, [&] { return retireUserUnit(identity.cluster); }));
   CCTL_TRY(const Fd lock, openFile(paths::shimLock(root), O_RDWR | O_CREAT, 0600));
   if (::flock(lock.get(), LOCK_EX | LOCK_NB) != 0)
     return fail(Code::kFailed, "the shim of {} was started again meanwhile; repeat the command",

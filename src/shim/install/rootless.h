@@ -16,9 +16,10 @@ std::optional<User> rootlessOwner(const std::string& root);
 
 // The steps that make it a root shim. Each can be repeated.
 
-// Records the change, removes the login's boot hook, and stops the built-in services.
+// Records the change, removes the login's crontab lines, and stops the built-in services.
 [[nodiscard]] Result<void> beginChangeToRoot(const std::string& root, const User& login);
-// Gives the shim's files to root, while no shim runs. rootlessOwner() changes last.
+// Removes the login's unit and gives the shim's files to root, while no shim runs. rootlessOwner()
+// changes last.
 [[nodiscard]] Result<void> passShimToRoot(const std::string& root, const User& login);
 // Starts the built-in services under the root shim. It does nothing unless a change has begun.
 [[nodiscard]] Result<void> finishChangeToRoot(const std::string& root);
