@@ -10,6 +10,7 @@
 // - Of two random ready endpoints, it takes the one with fewer calls in progress.
 // - It avoids an endpoint that has failed, and then tries it with one call. A success ends the
 //   avoidance, and another failure doubles its time.
+// - It forgives an endpoint one failure for every ten successes, and at most four in a row.
 // - A retry goes to an endpoint that this call has not tried.
 // - If only failed endpoints remain, it takes one of those.
 //

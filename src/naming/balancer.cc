@@ -24,11 +24,16 @@ using Time = std::chrono::steady_clock::time_point;
 // Random draws before a choice reads the whole list. They suffice unless most endpoints are
 // avoided.
 constexpr int kDraws = 16;
+// Each success earns an endpoint one credit, and a failure that it can pay for is forgiven.
+// Otherwise, the scattered errors of a busy client would have it avoid most healthy endpoints.
+constexpr int kCostOfFailure = 10;
+constexpr int kMostCredit = 4 * kCostOfFailure;
 
 // What the balancer knows about one address and its ports.
 struct Peer {
   std::shared_ptr<const Endpoint> endpoint;
   std::size_t in_progress = 0;
+  int credit = 0;
   milliseconds avoid_for{0};  // 0 unless it has failed
   Time avoid_until;
   bool probing = false;  // the one call after `avoid_until` is in progress
@@ -121,6 +126,9 @@ class Balancer::Impl {
     if (attempt.epoch != peer.epoch) return;
     if (succeeded) {
       if (peer.hasFailed()) avoid(peer, milliseconds(0));
+      peer.credit = std::min(peer.credit + 1, kMostCredit);
+    } else if (peer.credit >= kCostOfFailure) {
+      peer.credit -= kCostOfFailure;
     } else if (!peer.hasFailed()) {
       avoid(peer, options_.avoid_first);
     } else if (attempt.is_probe) {

@@ -32,6 +32,7 @@ import java.util.function.Predicate;
  * <li>Of two random ready endpoints, it takes the one with fewer calls in progress.
  * <li>It avoids an endpoint that has failed, and then tries it with one call. A success ends the avoidance, and another
  *     failure doubles its time.
+ * <li>It forgives an endpoint one failure for every ten successes, and at most four in a row.
  * <li>A retry goes to an endpoint that this call has not tried.
  * <li>If only failed endpoints remain, it takes one of those.
  * </ul>
@@ -42,6 +43,10 @@ import java.util.function.Predicate;
 public final class Balancer {
     /** Random draws before a choice reads the whole list. They suffice unless most endpoints are avoided. */
     private static final int DRAWS = 16;
+    // Each success earns an endpoint one credit, and a failure that it can pay for is forgiven. Otherwise, the scattered
+    // errors of a busy client would have it avoid most healthy endpoints.
+    private static final int COST_OF_FAILURE = 10;
+    private static final int MOST_CREDIT = 4 * COST_OF_FAILURE;
 
     private final long avoidFirstNanos;
     private final long avoidMostNanos;
@@ -195,6 +200,7 @@ public final class Balancer {
     private static final class Peer {
         Endpoint endpoint;
         int inProgress;
+        int credit;
         long avoidFor; // in nanoseconds; 0 unless it has failed
         long avoidUntil;
         boolean probing; // the one call after `avoidUntil` is in progress
@@ -239,6 +245,9 @@ public final class Balancer {
             if (peer.hasFailed()) {
                 avoid(peer, 0);
             }
+            peer.credit = Math.min(peer.credit + 1, MOST_CREDIT);
+        } else if (peer.credit >= COST_OF_FAILURE) {
+            peer.credit -= COST_OF_FAILURE;
         } else if (!peer.hasFailed()) {
             avoid(peer, avoidFirstNanos);
         } else if (attempt.isProbe) {

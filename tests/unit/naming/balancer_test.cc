@@ -176,6 +176,17 @@ TEST_CASE_TEMPLATE("balancer: the avoidance grows, and a success resets it", Cli
   }
 }
 
+TEST_CASE_TEMPLATE("balancer: only scattered errors are forgiven", Client, InCxx, InC) {
+  Client client(1);
+  client.update({1, 2, 3});
+  for (int round = 0; round < 20; ++round) {
+    CHECK(callInTurn(client, 100, 0).size() == 3);
+    callAt(client, 1).report(false);
+  }
+  callInTurn(client, 100, 0);
+  CHECK(callInTurn(client, 100, 0, 1)[1] == 5);
+}
+
 TEST_CASE_TEMPLATE("balancer: calls that fail together are one failure", Client, InCxx, InC) {
   Client client(1);
   client.update({1});

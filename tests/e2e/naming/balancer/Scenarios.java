@@ -82,6 +82,17 @@ public final class Scenarios {
         }
     }
 
+    void onlyScatteredErrorsAreForgiven() {
+        update(1, 2, 3);
+        for (int round = 0; round < 20; round++) {
+            check(callInTurn(100, 0, 0).size() == 3, "an avoided endpoint");
+            callAt(1).report(false);
+        }
+        callInTurn(100, 0, 0);
+        int wasted = callInTurn(100, 0, 1).get(1);
+        check(wasted == 5, wasted + " calls to the dead one");
+    }
+
     void callsThatFailTogetherAreOneFailure() {
         update(1);
         List<Balancer.Call> calls = List.of(callAt(1), callAt(1), callAt(1), callAt(1));
