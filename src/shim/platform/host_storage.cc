@@ -139,6 +139,13 @@ class HostStorage final : public Storage {
       std::ignore = addPastSecrets(host_.root, id.ref, spec->secrets, *logOf(id.ref));
   }
 
+  void discardTemporaryFiles(const GenerationId& id) override {
+    const std::string dir = paths::tmpDir(host_.root, id.ref.service, id.ref.index,
+                                          static_cast<uint64_t>(id.generation));
+    const std::string home = paths::instanceDir(host_.root, id.ref.service, id.ref.index);
+    if (hasEntries(dir) && discardDir(dir, home)) removeDiscarded(archiver_, home);
+  }
+
   void discard(const GenerationId& id) override {
     const InstanceRef& ref = id.ref;
     host_.survivors.release(id.name());

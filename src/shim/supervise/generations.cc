@@ -126,6 +126,15 @@ void Generations::makeCurrent(const GenerationId& id) {
   if (const auto linked = storage_.linkCurrent(id); !linked)
     storage_.journal(eventAbout(id, protocol::EventKind::kFailed,
                                 "cannot point `current` at it: " + linked.error().message));
+  discardTemporaryFiles(id.ref);
+}
+
+// Earlier generations are kept for a rollback, whose start would empty {{tmp_dir}} anyway.
+void Generations::discardTemporaryFiles(const InstanceRef& ref) {
+  const InstanceRecord& instance = *storage_.find(ref);
+  for (const GenerationRecord& record : instance.generations)
+    if (!record.process && !isInUse(instance, record))
+      storage_.discardTemporaryFiles({ref, record.generation});
 }
 
 void Generations::passOnCurrent(InstanceRecord& instance, int back_to) {
@@ -178,6 +187,7 @@ void Generations::onRest(const InstanceRef& ref) {
     for (const std::string& name : platform_.sockets.namesOf(ref))
       platform_.sockets.quiet({ref, name});
   releaseSockets(ref);
+  discardTemporaryFiles(ref);
 }
 
 void Generations::releaseSockets(const InstanceRef& ref) {

@@ -43,6 +43,7 @@ class Generations {
   // It must be at rest.
   void removeInstance(const protocol::InstanceRef& ref);
   void remove(const GenerationId& id);
+  void discardTemporaryFiles(const protocol::InstanceRef& ref);
   // Closes the listening sockets that no generation in use has.
   void releaseSockets(const protocol::InstanceRef& ref);
 

@@ -67,6 +67,7 @@ class Storage {
   [[nodiscard]] virtual Result<void> setHandoverMark(const protocol::InstanceRef& ref,
                                                      bool is_set) = 0;
   virtual std::shared_ptr<LogFile> logOf(const protocol::InstanceRef& ref) = 0;
+  virtual void discardTemporaryFiles(const GenerationId& id) = 0;
   // Removes its files and its PID slot, but not its record.
   virtual void discard(const GenerationId& id) = 0;
   // Removes the record of an instance without generations. Its logs and data stay.

@@ -52,6 +52,7 @@ upgrade: {observe: 0s, drain: 0s}
 
         self.crash("store")
         self.assertNotEqual(self.deploy("store", "2"), first)
+        wait_for(lambda: not first.exists(), what="the removal of the replaced generation's files")
         c.run("retire", "store", "--yes")
         wait_for(lambda: not c.bed.exec(1, "find /opt/clusterctl/services/store -name unpacked", check=False).stdout,
                  what="the removal")

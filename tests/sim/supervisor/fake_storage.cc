@@ -144,6 +144,7 @@ class FakeStorage final : public Storage {
     return {};
   }
 
+  void discardTemporaryFiles(const GenerationId&) override {}
   void discard(const GenerationId& id) override {
     machine_.anchor.slots.erase(id.name());
     disk_.specs.erase(id);
