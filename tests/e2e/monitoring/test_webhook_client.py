@@ -12,7 +12,7 @@ import tempfile
 import threading
 import unittest
 
-from harness import CLUSTERCTL
+from harness import CLUSTERCTL, namespaces_permitted
 
 
 class Peer(http.server.BaseHTTPRequestHandler):
@@ -56,10 +56,10 @@ class WebhookClient(unittest.TestCase):
         self.addCleanup(server.shutdown)
         return server
 
-    def send(self, webhook, succeeds=True, **environment):
+    def send(self, webhook, succeeds=True, wrapper=(), **environment):
         (self.top / "cluster.yaml").write_text(
             f"cluster: demo\nhosts: {{host1: {{address: 127.0.0.1}}}}\nalerts: [{{on: [crash], webhook: {webhook}}}]\n")
-        done = subprocess.run([CLUSTERCTL, "-i", self.top, "alerts", "test"], env=environment, text=True,
+        done = subprocess.run([*wrapper, CLUSTERCTL, "-i", self.top, "alerts", "test"], env=environment, text=True,
                               stdout=subprocess.PIPE, stderr=subprocess.STDOUT, check=False)
         self.assertEqual(done.returncode == 0, succeeds, done.stdout)
         return done.stdout
@@ -94,14 +94,25 @@ class WebhookClient(unittest.TestCase):
             self.assertEqual((proxy.seen[-1][0], set(proxy.message)), (f"POST http://{url}{added} HTTP/1.1", keys))
             self.assertIn("[demo] test: a test by", json.dumps(proxy.message))
 
-    def test_https_goes_through_a_tunnel(self):
+    def tls_peer(self):
+        """Its certificate is cert.pem."""
         certificate, key = self.top / "cert.pem", self.top / "key.pem"
         subprocess.run(["openssl", "req", "-x509", "-newkey", "ed25519", "-nodes", "-subj", "/CN=test", "-addext",
                         "subjectAltName=IP:127.0.0.1", "-out", certificate, "-keyout", key], check=True,
                        capture_output=True)
         tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
         tls.load_cert_chain(certificate, key)
-        receiver, proxy = self.peer(tls), self.peer()
+        return self.peer(tls)
+
+    @unittest.skipUnless(namespaces_permitted(), "it needs a mount namespace")
+    def test_the_ca_bundle_of_rhel_is_trusted(self):
+        webhook, bundle = f"'https://{self.tls_peer().at}/hook'", "/etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem"
+        for path, is_trusted in (bundle + ".unused", False), (bundle, True):
+            script = f'mount -t tmpfs etc /etc && install -D {self.top}/cert.pem {path} && exec "$@"'
+            self.send(webhook, is_trusted, ["unshare", "--mount", "sh", "-c", script, "sh"])
+
+    def test_https_goes_through_a_tunnel(self):
+        receiver, proxy = self.tls_peer(), self.peer()
         webhook = f"{{url: 'https://{receiver.at}/hook', ca: cert.pem}}"
         self.assertIn("407", self.send(webhook, succeeds=False, https_proxy=proxy.at))
         self.send(webhook, HTTPS_PROXY=f"ops:secret@{proxy.at}")
