@@ -13,9 +13,8 @@ constexpr Habit kHabits[] = {
      "'clusterctl status' lists the instances and their state"},
     {"clusterctl", "describe inspect show alloc",
      "'clusterctl status SERVICE' shows its state, and 'clusterctl render SERVICE' its config"},
-    {"clusterctl", "scale autoscale ps:scale",
-     "set `place.per_host` in the manifest, or raise its `count` if it has one, and run "
-     "'clusterctl apply SERVICE'"},
+    {"clusterctl", "autoscale ps:scale",
+     "'clusterctl scale SERVICE 3' changes the number of instances"},
     {"clusterctl", "shell sh bash console attach debug",
      "'clusterctl run --inside --tty SERVICE -- sh' opens a shell in an instance"},
     {"clusterctl", "ssh server", "'clusterctl exec HOST -- COMMAND' runs a command on hosts"},
