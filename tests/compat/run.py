@@ -16,6 +16,7 @@ from compat_cluster import HERE, RELEASES, CompatCluster, is_at_least, namespace
 from container_upgrade import upgrade_containers
 from images import shell
 from ingress_upgrade import upgrade_ingress, upgrade_listener
+from master_keys import keep_ecdsa_keys
 
 TOP = HERE.parent.parent
 
@@ -317,6 +318,9 @@ def compare(old, new):
     if release == "0.4.0":
         say("== upgrading below running containers")
         upgrade_containers(old, new)
+    if release == "0.9.0":
+        say("== the old command beside masters with ECDSA keys")
+        keep_ecdsa_keys(old, new)
     say(f"compat: {release} passed in {time.monotonic() - started:.0f} s; {load.answered} requests, none failed")
 
 
