@@ -7,6 +7,7 @@
 #include "base/split.h"
 #include "base/stored_format.h"
 #include "base/typed_time.h"
+#include "model/config/master_service.h"
 #include "model/config/remote_options.h"
 #include "model/core/release_tree.h"
 
@@ -139,6 +140,10 @@ Result<CommandReach> checkRemoteCommand(const CommandCall& call) {
                 formatDuration(kLongestLockWait));
   auto targets = targetsOfOperands(*shape, call.operands);
   if (!targets) return fail(Code::kUsage, "{}", targets.error().message);
+  const auto is_master = [](const Target& one) { return one.service.str() == kMasterService; };
+  if (shape->name == "stop" && std::ranges::any_of(*targets, is_master))
+    return fail(Code::kUsage, "'stop {}' needs SSH, because no master could finish or undo it",
+                kMasterService);
   return CommandReach{shape->changes, std::move(*targets), shape->moves};
 }
 
