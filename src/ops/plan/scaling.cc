@@ -8,6 +8,7 @@
 #include "ops/plan/availability.h"
 #include "ops/plan/ownership.h"
 #include "ops/plan/remedies.h"
+#include "ops/plan/serving.h"
 
 namespace cctl::ops {
 namespace {
@@ -80,8 +81,13 @@ Result<Placement> chooseSurplus(const Snapshot& snapshot, size_t count, size_t l
     return fail(
         Code::kRefused, "{}: nothing was changed: {}", snapshot.service,
         withRemedies("this would remove a waiting canary", forOpenChange(factsOf(snapshot))));
-  std::stable_partition(surplus.begin(), surplus.end(),
-                        [&](const Placed& one) { return snapshot.hosts.contains(one.host); });
+  const std::set<InstanceId> serving = findServing(snapshot);
+  // Somebody may be examining a drained instance.
+  std::ranges::stable_sort(surplus, {}, [&](const Placed& one) {
+    return std::pair(
+        !snapshot.hosts.contains(one.host),
+        !serving.contains(one.instance) && !isDrained(snapshot.published, one.instance.index));
+  });
   surplus.erase(surplus.begin(), surplus.end() - static_cast<std::ptrdiff_t>(excess));
   std::ranges::sort(surplus);
   CCTL_CHECK(checkNoLinkNames(surplus, clients));

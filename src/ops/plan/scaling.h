@@ -20,9 +20,9 @@ std::string whyNotScalable(const Inventory& inventory, const Manifest& manifest,
 // Whether it has instances, and all of them are stopped.
 bool isWhollyStopped(const Desired& desired);
 
-// The instances that `scale` removes so that `count` remain: those whose host has not answered, and
-// then the highest. A waiting canary stays. kRefused if fewer would serve than `least`, or if a
-// link of one of `clients` names one of them.
+// The instances that `scale` removes so that `count` remain: those whose host has not answered,
+// then broken or stopped ones, and then the highest. A waiting canary stays. kRefused if fewer
+// would serve than `least`, or if a link of one of `clients` names one of them.
 [[nodiscard]] Result<Placement> chooseSurplus(const Snapshot& snapshot, size_t count, size_t least,
                                               const ServiceMap& clients);
 
