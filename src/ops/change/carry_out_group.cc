@@ -409,12 +409,28 @@ Result<void> changeUnderLock(GroupRun& run, Change& change) {
   return {};
 }
 
+// However far the rollout has come, nobody must take it for done or retry it. The lock may have
+// been taken during a hook, after the last write that would show it.
+Result<void> checkNotRolledBack(const GroupRun& run, const Change& change) {
+  for (const WantedService& one : run.wanted.services) {
+    Lease& lease = change.lease(one.service);
+    if (one.hasHooks() ? lease.confirm() : lease.held()) continue;
+    if (const auto who = lease.rolledBackBy())
+      return fail(Code::kRolledBack,
+                  "{0} {1}: interrupted by {2}, who rolls it back; see 'clusterctl history {0}'",
+                  one.service, one.version, *who);
+  }
+  return {};
+}
+
 }  // namespace
 
 Result<Changed> pushThenLock(GroupRun& run) {
   CCTL_TRY(const ChangeRequest request, prepareBeforeLock(run));
   return runTransaction(run.operation, request, [&](Change& change) -> Result<ChangeEnd> {
-    CCTL_CHECK(changeUnderLock(run, change));
+    const Result<void> changed = changeUnderLock(run, change);
+    CCTL_CHECK(checkNotRolledBack(run, change));
+    CCTL_CHECK(changed);
     for (const DeployOutcome& one : run.outcomes) change.finish(one.service, one.end());
     return ChangeEnd();
   });

@@ -123,7 +123,8 @@ Result<void> Change::takeOver(const ServiceName& service, Lease& lease) {
   const std::string why = holderIsGone(left.holder.identity, us)
                               ? "its process ended before it was done"
                           : isLeftBehind(left, us) ? "it was silent for " + humanDuration(left.age)
-                                                   : "it was still running";
+                          : lease.holder().goesBack() ? std::string(kInterruptedByRollback)
+                                                      : "it was still running";
   const ChangeEnd end{Ending::kInterrupted,
                       fmt::format("{}; its lock was taken by \"{}\"", why, operation_.command)};
   HistoryEntry entry{0, service, left.holder, operation_.runtime().wall(), end, us.text()};

@@ -68,16 +68,15 @@ Result<std::optional<uint64_t>> tryTake(registry::Registers& registers, const st
   return now->value == value ? std::optional<uint64_t>(now->revision) : std::nullopt;
 }
 
-// For a lock that is free again. Its next holder has recorded the operation as interrupted.
-std::string whoTookOver(registry::Registers& registers, const ServiceName& service,
-                        const std::string& id) {
+// The next holder of its lock has recorded the operation as interrupted.
+std::optional<HistoryEntry> findTakeOver(registry::Registers& registers, const std::string& service,
+                                         const std::string& id) {
   constexpr uint64_t kEntriesRead = 10;
-  const History history = readHistory(registers, service, kEntriesRead).value_or(History());
+  const History history =
+      readHistory(registers, ServiceName(service), kEntriesRead).value_or(History());
   for (const HistoryEntry& entry : history.entries)
-    if (entry.change.id == id && !entry.recorded_by.empty())
-      return fmt::format("nobody holds it now; {} took over: {}", entry.recorded_by,
-                         entry.end.detail);
-  return "nobody holds it now";
+    if (entry.change.id == id && !entry.recorded_by.empty()) return entry;
+  return std::nullopt;
 }
 
 }  // namespace
@@ -257,13 +256,27 @@ Error Lease::lost() const {
   const auto lock = readLock(registers_, service_);
   std::string now;
   if (!lock) now = "who holds it now is not known: " + lock.error().message;
-  if (lock && !*lock) now = whoTookOver(registers_, ServiceName(service_), holder().id);
+  if (lock && !*lock) {
+    now = "nobody holds it now";
+    if (const auto entry = findTakeOver(registers_, service_, holder().id))
+      now += fmt::format("; {} took over: {}", entry->recorded_by, entry->end.detail);
+  }
   if (lock && *lock) {
     const bool ours = (*lock)->holder.id == holder().id;
     now = ours ? "it could not be renewed in time" : "it is held now by " + describeLock(**lock);
   }
   return {Code::kLocked, fmt::format("the lock on {} was lost: {}", service_, now),
           Cause::kLockLost};
+}
+
+// A rollback records the take-over before it releases the lock, so the lock is read first.
+std::optional<std::string> Lease::rolledBackBy() const {
+  const auto lock = readLock(registers_, service_).value_or(std::nullopt);
+  if (lock && lock->holder.goesBack() && lock->holder.id != holder().id)
+    return lock->holder.identity.text();
+  const auto entry = findTakeOver(registers_, service_, holder().id);
+  if (entry && entry->end.detail.starts_with(kInterruptedByRollback)) return entry->recorded_by;
+  return std::nullopt;
 }
 
 ChangeRecord Lease::holder() const {

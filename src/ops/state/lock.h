@@ -77,6 +77,9 @@ struct LockRequest {
   std::string takes_over{};  // as `force`, but only from the operation with this ID
 };
 
+// Begins the detail of the history's entry for such a rollout.
+constexpr std::string_view kInterruptedByRollback = "a rollback interrupted it";
+
 // Renews itself on a thread of its own until it is destroyed, which releases it. One that is not
 // held then, or whose predecessor is not recorded, is left to whoever comes next.
 class Lease {
@@ -102,6 +105,8 @@ class Lease {
   bool confirm();
   // Why it is not held, with whoever holds it now: one read of the registers.
   Error lost() const;
+  // For a lost lock: who has taken it for a rollback.
+  std::optional<std::string> rolledBackBy() const;
   // The operation that this one took the lock from because it was not heard of any more. It stands
   // in the lock's value until recordedLeftBehind(), for whoever must finish that.
   const std::optional<LockState>& leftBehind() const { return left_behind_; }

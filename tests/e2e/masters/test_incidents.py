@@ -110,7 +110,7 @@ class Incident(WithMaster):
             wait_for(lambda: "2" in c.versions("api") and len(instances()) > 8, what="the rollout's second batch")
             self.assertIn("--interrupt", on_call.run("rollback", "api", check=6).stderr)
             on_call.run("rollback", "api", "--interrupt")
-            self.assertNotEqual(job.wait(120), 0)
+            self.assertEqual(job.wait(120), 3)
             self.assertIn("token:on-call", output())
         self.assertEqual(c.versions("api"), ["1"] * 8)
 
@@ -166,6 +166,7 @@ class Roles(WithMaster):
         for command, code, text in (("scale api 0", 64, "clusterctl stop api"), ("scale api", 64, "--reset"),
                                     ("scale api 2 --reset", 64, "--reset"), ("scale api many", 64, "many"),
                                     ("drain api/7", 64, "api/7"), ("drain api", 64, "api/"),
+                                    ("stop clusterctl-master", 64, "needs SSH"),
                                     ("rollback api --interrupt", 77, "no rollout is running")):
             self.assertIn(text, operator.run(*command.split(), "--yes", check=code).stderr)
         self.assertEqual((self.pids("api"), c.endpoints("api"), c.json("history", "api")), before)
