@@ -8,6 +8,7 @@
 #include "ops/core/probe.h"
 #include "ops/core/render_context.h"
 #include "ops/engine/data_presence.h"
+#include "ops/engine/dependants.h"
 #include "ops/engine/executor.h"
 #include "ops/engine/intents.h"
 #include "ops/engine/peers.h"
@@ -16,8 +17,10 @@
 #include "ops/engine/renewals.h"
 #include "ops/engine/view_checks.h"
 #include "ops/plan/availability.h"
+#include "ops/plan/dependent_plan.h"
 #include "ops/plan/instance_drain.h"
 #include "ops/plan/ownership.h"
+#include "ops/plan/serving.h"
 #include "ops/plan/targets.h"
 #include "protocol/features.h"
 
@@ -133,6 +136,25 @@ Result<void> removeOrphans(Operation& operation, Change& change, const Intent& i
   return fail(Code::kFailed, "{}: {}", done.failures.front().host, done.failures.front().problem);
 }
 
+// Before drained instances get traffic again, they get the endpoints that they have missed.
+Result<void> updateDrained(Operation& operation, Change& change, const Intent& intent) {
+  const bool is_restart = intent.action == Action::kRestart;
+  if ((!is_restart && intent.action != Action::kUndrain) || intent.manifest().depends_on.empty())
+    return {};
+  CCTL_TRY(const auto published,
+           readEndpoints(change.observerFor(operation).registers, intent.service()));
+  Reaction reaction{is_restart ? OnChange::kNone : strongestAction(intent.manifest()),
+                    Why::kChanged};
+  for (const Placed& one : intent.reachable())
+    if (isDrained(published.endpoints, one.instance.index))
+      reaction.returning.insert(one.instance.index);
+  if (reaction.returning.empty()) return {};
+  change.dropSnapshot();
+  CCTL_TRY(const Reconciled done,
+           reconcileLocked(operation, change.lease(intent.service()), followPolicy(reaction)));
+  return done.followed ? done.followed->result : Result<void>();
+}
+
 // While an instance was stopped, another process may have taken a port that its host had chosen.
 // It gets a new generation, if that differs in nothing but its ports. Returns its failures.
 Result<std::vector<InstanceFailure>> startOnOtherPorts(Operation& operation, Lease& lease,
@@ -211,6 +233,7 @@ Result<void> actOnService(Operation& operation, Change& change, const Intent& in
                           const std::string& renewal_action, LifecycleOutcome& outcome) {
   Lease& lease = change.lease(intent.service());
   if (!keepsProcesses(intent.action)) CCTL_CHECK(removeOrphans(operation, change, intent, false));
+  CCTL_CHECK(updateDrained(operation, change, intent));
   CCTL_TRY(Planned planned,
            planAction(operation, change.observerFor(operation), intent, Patience::kWaits));
   change.dropSnapshot();

@@ -53,7 +53,8 @@ void warnOfEmptyLists(const Execution& run, const std::vector<StaleInstance>& re
 
 FollowProgress beginFollowing(const Execution& run, const Snapshot& snapshot) {
   const Renderings& renderings = snapshot.details.renderings;
-  const auto [action, why] = renderings.reaction;
+  const OnChange action = renderings.reaction.action;
+  const Why why = renderings.reaction.why;
   FollowProgress progress{.cleared = renderings.accepting};
   std::vector<StaleInstance> only_files;
   for (const StaleInstance& one : renderings.stale) {
@@ -72,7 +73,8 @@ FollowProgress beginFollowing(const Execution& run, const Snapshot& snapshot) {
 }
 
 void followBatch(const Execution& run, const Snapshot& snapshot, FollowProgress& progress) {
-  const auto [action, why] = snapshot.details.renderings.reaction;
+  const OnChange action = snapshot.details.renderings.reaction.action;
+  const Why why = snapshot.details.renderings.reaction.why;
   if (run.manifest().isReplicaSet())
     std::ranges::stable_sort(progress.pending, {}, [&](const StaleInstance& one) {
       const protocol::InstanceStatus* status = snapshot.current(one.host, one.id.index);

@@ -81,7 +81,7 @@ Result<Renderings> observeRenderings(const Observed& of, const Reaction& reactio
     if (found.is_deferred) return found;
   }
   found.digest = sha256Hex(dumpJson(json));
-  const Placement placement = placementOf(of.snapshot.service, of.snapshot.desired);
+  const Placement placement = followersOf(of.snapshot, reaction.returning);
   const auto stale = forEachOf<std::vector<StaleInstance>>(
       operation.fleet, placement,
       [&](const Placed& one) { return findStaleOf(of, reaction, one, endpoints); });

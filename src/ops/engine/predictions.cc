@@ -40,7 +40,7 @@ Result<void> predictFor(Operation& operation, const ServiceName& service,
     const Manifest& manifest = services->at(name);
     const OnChange action = actionFor(manifest, service);
     CCTL_TRY(const Snapshot snapshot, observeService(operation, name));
-    const Placement placement = placementOf(name, snapshot.desired);
+    const Placement placement = followersOf(snapshot);
     CCTL_TRY(const auto counts, countChanges(operation, manifest, placement, service, stages));
     DependantChange running{name, action, batchSize(snapshot, manifest, action), {}};
     DependantChange stopped{name, OnChange::kNone, running.batch, {}};

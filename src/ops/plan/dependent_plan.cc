@@ -50,6 +50,15 @@ bool waitsForNext(Code code) {
          code == Code::kLocked || code == Code::kNoQuorum || code == Code::kCancelled;
 }
 
+Placement followersOf(const Snapshot& snapshot, const std::set<int>& returning) {
+  Placement followers = placementOf(snapshot.service, snapshot.desired);
+  std::erase_if(followers, [&](const Placed& one) {
+    const int index = one.instance.index;
+    return returning.empty() ? isDrained(snapshot.published, index) : !returning.contains(index);
+  });
+  return followers;
+}
+
 bool staysStopped(const Snapshot& snapshot, const Placed& placed) {
   const protocol::InstanceStatus* status = snapshot.current(placed.host, placed.instance.index);
   if (status != nullptr && status->waits) return true;
@@ -84,12 +93,15 @@ Result<void> checkOthersServe(const Snapshot& snapshot, const Manifest& manifest
   const std::vector<InstanceId> ids = instancesOf(batch);
   if (action == OnChange::kRestart) {
     down.clear();
-    for (const Placed& one : placementOf(snapshot.service, snapshot.desired))
+    for (const Placed& one : followersOf(snapshot))
       if (snapshot.hosts.contains(one.host) && !staysStopped(snapshot, one))
         down.insert(one.instance);
     for (const InstanceId& id : ids) down.erase(id);
   }
-  if (down.empty() || std::ranges::none_of(batch, &StaleInstance::ready) ||
+  const auto serves = [&](const StaleInstance& one) {
+    return one.ready && !isDrained(snapshot.published, one.id.index);
+  };
+  if (down.empty() || std::ranges::none_of(batch, serves) ||
       std::ranges::any_of(batch, &StaleInstance::is_lost))
     return {};
   const size_t others = countWithClients(snapshot, ids);

@@ -31,6 +31,8 @@ OnChange actionFor(const Manifest& manifest, const ServiceName& dependency);
 OnChange strongestAction(const Manifest& manifest);
 // Whether this error says nothing against the dependent service itself.
 bool waitsForNext(Code code);
+// The instances that take new endpoints now; see Reaction::returning.
+Placement followersOf(const Snapshot& snapshot, const std::set<int>& returning = {});
 // It gets its files, but is not started: an operator stopped it, or it waits since its host booted.
 bool staysStopped(const Snapshot& snapshot, const Placed& placed);
 

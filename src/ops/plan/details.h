@@ -22,6 +22,9 @@ enum class Why {
 struct Reaction {
   OnChange action = OnChange::kNone;
   Why why = Why::kLookedFor;
+  // Drained instances keep their process and their files until the drain ends. If this names some
+  // of them, only those follow.
+  std::set<int> returning{};
 };
 
 // A generation whose files have old endpoints.

@@ -61,6 +61,17 @@ TEST_CASE("incidents: scale leaves the other instances and the target of a rollb
   CHECK(world.desired("svc").version == "2");
 }
 
+TEST_CASE("incidents: a lower count keeps the instances that serve") {
+  World world = withCount(4);
+  mustRun(world, stop("svc/0"));
+  mustRun(world, scale("svc", 2));
+  CHECK(world.serving("svc").size() == 2);
+  for (const Command& command : {deploy("svc", "2"), scale("svc", std::nullopt)})
+    mustRun(world, command);
+  CHECK(world.serving("svc").size() == 4);
+  CHECK(checkConverged(world).empty());
+}
+
 TEST_CASE("incidents: a stopped service stays stopped when its count rises") {
   World world = withCount(2);
   mustRun(world, stop("svc"));
@@ -98,10 +109,37 @@ TEST_CASE("incidents: a drained instance keeps its process, and the last one is 
   CHECK(world.answering(first)->pid == pid);
 }
 
+TEST_CASE("incidents: a drained client follows its dependency only when it returns") {
+  for (const std::string action : {"restart", "reload"})
+    for (const Command& back : {undrainInstance("front/0"), restart("front/0")}) {
+      INFO(action, ", ", back.text);
+      World world = withCount(2);
+      putDependent(world, "front", "{hosts: [host2, host3]}", "svc", action);
+      mustRun(world, deploy("front", "1"));
+      const Endpoint first = world.endpoints("front").front();
+      const int pid = world.answering(first)->pid;
+      mustRun(world, drainInstance("front/0"));
+      mustRun(world, scale("svc", 3));
+      mustRun(world, sync());
+      CHECK(ops::isDrained(world.endpoints("front"), 0));
+      CHECK(world.answering(first)->pid == pid);
+      mustRun(world, back);
+      CHECK(world.endpoints("front").front().state == EndpointState::kReady);
+      CHECK(checkConverged(world) == Violations());
+    }
+}
+
 TEST_CASE("incidents: an interruption at any step restores the version before the rollout") {
   World base = withCount(3);
+  SUBCASE("without hooks") {}
+  SUBCASE("with hooks") {
+    for (auto& [name, host] : base.hosts) host.features = World().hosts.at(name).features;
+    base.editFile("services/svc.yaml", "health: {",
+                  "hooks: {pre_deploy: [/bin/sh], post_deploy: [/bin/sh]}\nhealth: {");
+  }
   checkRefused(base, interruptRollout("svc"), "no rollout is running");
   size_t interrupted = 0;
+  size_t too_late = 0;  // the rollout had only its records left to write
   for (size_t at = 1;; ++at) {
     World world = base;
     size_t effects = 0;
@@ -117,11 +155,14 @@ TEST_CASE("incidents: an interruption at any step restores the version before th
     CHECK(rollout.violations.empty());
     CHECK((interruption.done() || interruption.was_refused));
     CHECK((interruption.done() || rollout.done()));
+    CHECK((rollout.done() || rollout.error.value_or(Error()).code == Code::kRolledBack));
+    too_late += interruption.done() && rollout.done() ? 1U : 0U;
     interrupted += interruption.done() ? 1U : 0U;
     CHECK(world.desired("svc").version == (interruption.done() ? "1" : "3"));
     CHECK(checkConverged(world) == Violations());
   }
   CHECK(interrupted > 10);
+  CHECK(too_late <= 3);
 }
 
 TEST_CASE("incidents: a rollback that meets a rollout names the option") {
