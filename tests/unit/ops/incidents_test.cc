@@ -3,6 +3,7 @@
 #include <doctest/doctest.h>
 
 #include "ops/plan/serving.h"
+#include "protocol/features.h"
 #include "sim/ops/invariants.h"
 #include "sim/ops/scenarios.h"
 #include "sim/ops/serving_sweep.h"
@@ -133,7 +134,7 @@ TEST_CASE("incidents: an interruption at any step restores the version before th
   World base = withCount(3);
   SUBCASE("without hooks") {}
   SUBCASE("with hooks") {
-    for (auto& [name, host] : base.hosts) host.features = World().hosts.at(name).features;
+    for (auto& [name, host] : base.hosts) host.features.push_back(protocol::kRunFeature);
     base.editFile("services/svc.yaml", "health: {",
                   "hooks: {pre_deploy: [/bin/sh], post_deploy: [/bin/sh]}\nhealth: {");
   }
