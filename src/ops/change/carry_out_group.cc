@@ -410,11 +410,11 @@ Result<void> changeUnderLock(GroupRun& run, Change& change) {
 }
 
 // However far the rollout has come, nobody must take it for done or retry it. The lock may have
-// been taken during a hook, after the last write that would show it.
+// been taken during post_deploy, after the last write that would show it.
 Result<void> checkNotRolledBack(const GroupRun& run, const Change& change) {
   for (const WantedService& one : run.wanted.services) {
     Lease& lease = change.lease(one.service);
-    if (one.hasHooks() ? lease.confirm() : lease.held()) continue;
+    if (one.manifest().hooks.post_deploy ? lease.confirm() : lease.held()) continue;
     if (const auto who = lease.rolledBackBy())
       return fail(Code::kRolledBack,
                   "{0} {1}: interrupted by {2}, who rolls it back; see 'clusterctl history {0}'",

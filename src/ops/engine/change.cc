@@ -67,7 +67,7 @@ Result<void> Change::awaitNotice(const ChangeRequest& request) {
   for (const auto& [service, lease] : leases_)
     if (const auto& left = lease->leftBehind(); left && !isLeftBehind(*left, operation_.identity)) {
       operation_.events.step(service.str(), "waits until the previous lock holder has noticed");
-      return operation_.runtime().sleep(kHeartbeatEvery + Millis(1000), operation_.cancel);
+      return operation_.runtime().sleep(kNoticeTime, operation_.cancel);
     }
   return {};
 }

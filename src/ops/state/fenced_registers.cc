@@ -2,7 +2,6 @@
 
 #include <array>
 #include <string_view>
-#include <utility>
 
 namespace cctl::ops {
 namespace {
@@ -21,23 +20,14 @@ Result<protocol::RegisterWriteReply> FencedRegisters::write(const std::string& k
   std::unique_lock lock(mutex_);
   const auto guard = leases_.find(guardedService(key));
   Lease* lease = guard == leases_.end() ? nullptr : guard->second;
-  const bool has_other_writer =
-      lease != nullptr &&
-      std::exchange(revisions_.try_emplace(key, expected).first->second, expected) != expected;
   lock.unlock();
-  if (lease != nullptr && !(has_other_writer ? lease->confirm() : lease->held()))
-    return fail(lease->lost());
-  auto reply = behind_.write(key, expected, std::move(value));
-  lock.lock();
-  if (lease != nullptr && reply && reply->swapped) revisions_[key] = reply->current.revision;
-  return reply;
+  if (lease != nullptr && !lease->mayWrite()) return fail(lease->lost());
+  return behind_.write(key, expected, std::move(value));
 }
 
 void FencedRegisters::guard(Lease& lease) {
   const std::lock_guard lock(mutex_);
   leases_[lease.service()] = &lease;
-  std::erase_if(revisions_,
-                [&](const auto& one) { return guardedService(one.first) == lease.service(); });
 }
 
 void FencedRegisters::release(const Lease& lease) {

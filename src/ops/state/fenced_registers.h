@@ -13,7 +13,6 @@ namespace cctl::ops {
 // Passes everything through, but `desired/S` and `endpoints/S` are refused (kLocked) while this
 // process has a lease on S that is not held any more. The moment between this check and the write
 // is closed by whoever takes a lock over: it raises the revision of both (ops/change.h).
-// After such a write by another, the registry must confirm the lease.
 // Thread-safe.
 class FencedRegisters final : public registry::Registers {
  public:
@@ -48,8 +47,6 @@ class FencedRegisters final : public registry::Registers {
   FencedRegisters* live_ = nullptr;
   std::mutex mutex_;
   std::map<std::string, Lease*> leases_;  // by service; guarded by mutex_
-  // By key, the revision that this process has last written or tried to replace, under its lease.
-  std::map<std::string, uint64_t> revisions_;
 };
 
 }  // namespace cctl::ops

@@ -252,6 +252,13 @@ bool Lease::regain() { return held() || renew(); }
 
 bool Lease::confirm() { return renew() || held(); }
 
+bool Lease::mayWrite() {
+  std::unique_lock lock(mutex_);
+  const bool is_recent = clock_() - renewed_ < kNoticeTime;
+  lock.unlock();
+  return held() && (is_recent || confirm());
+}
+
 Error Lease::lost() const {
   const auto lock = readLock(registers_, service_);
   std::string now;

@@ -23,6 +23,8 @@ namespace cctl::ops {
 
 constexpr Millis kLeaseDuration{15'000};
 constexpr Millis kHeartbeatEvery{4'000};
+// Whoever takes the lock from a live holder waits this long before it acts.
+constexpr Millis kNoticeTime = kHeartbeatEvery + Millis(1000);
 constexpr Millis kWaitForLeader{30'000};
 
 // Pure: the register's value and back; kCorrupt for anything else.
@@ -103,6 +105,8 @@ class Lease {
   bool regain();
   // The same, but it asks the registry in any case. For a host's word that the lock was taken.
   bool confirm();
+  // held(), but confirm() if the last heartbeat is older than kNoticeTime, as after a suspension.
+  bool mayWrite();
   // Why it is not held, with whoever holds it now: one read of the registers.
   Error lost() const;
   // For a lost lock: who has taken it for a rollback.
