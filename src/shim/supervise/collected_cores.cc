@@ -24,9 +24,13 @@ constexpr Millis kCollectorWait{120'000};
 constexpr Millis kCollectorWaitOfListing{5'000};
 constexpr useconds_t kCollectorPollMicros = 250'000;
 
-std::string pathOfCopy(const std::string& dir, const CrashedProcess& process,
-                       const StoredCore& stored) {
-  return paths::join(dir, coreFileName({process.version, process.pid, stored.at}));
+std::string nameOfCopy(const CrashedProcess& process, const StoredCore& stored) {
+  return coreFileName({process.version, process.pid, stored.at});
+}
+
+bool wasCopied(const std::string& dir, const CrashedProcess& process, const StoredCore& stored) {
+  const std::string name = nameOfCopy(process, stored);
+  return exists(paths::join(dir, name)) || exists(paths::join(dir, copyMarkOf(name)));
 }
 
 enum class CopyOutcome { kDone, kNotReady, kFailed };
@@ -37,9 +41,9 @@ CopyOutcome copyStoredCore(const std::string& dir, const CrashedProcess& process
   struct stat info {};
   const auto from = openPlainFile(AT_FDCWD, stored.path, info);
   if (!from || ::flock(from->get(), LOCK_EX) != 0) return CopyOutcome::kFailed;
-  const std::string path = pathOfCopy(dir, process, stored);
-  if (exists(path)) return CopyOutcome::kDone;
-  const std::string part = paths::join(dir, "." + path.substr(dir.size() + 1) + ".part");
+  if (wasCopied(dir, process, stored)) return CopyOutcome::kDone;
+  const std::string name = nameOfCopy(process, stored);
+  const std::string part = paths::join(dir, "." + name + ".part");
   ::unlink(part.c_str());
   const auto to = openFile(part, O_RDWR | O_CREAT | O_EXCL, 0600);
   if (!to) return CopyOutcome::kFailed;
@@ -48,8 +52,10 @@ CopyOutcome copyStoredCore(const std::string& dir, const CrashedProcess& process
   const timespec times[] = {at, at};
   if (unpackCore(stored, process.pid, from->get(), to->get(), process.core_limit) &&
       isCoreFile(to->get()) && ::futimens(to->get(), times) == 0 && ::fsync(to->get()) == 0 &&
-      ::rename(part.c_str(), path.c_str()) == 0)
+      ::rename(part.c_str(), paths::join(dir, name).c_str()) == 0) {
+    std::ignore = openFile(paths::join(dir, copyMarkOf(name)), O_WRONLY | O_CREAT | O_EXCL, 0600);
     return CopyOutcome::kDone;
+  }
   ::unlink(part.c_str());
   // coredumpctl prints nothing until the journal has the crash, which comes after the file.
   return ::lseek(to->get(), 0, SEEK_END) == 0 ? CopyOutcome::kNotReady : CopyOutcome::kFailed;
@@ -87,7 +93,7 @@ int startCopyFromCollector(const std::string& root, const CorePattern& pattern,
                           ? std::clamp<Millis>(process.ended + longest - now, Millis(0), longest)
                           : Millis(0);
   const auto stored = findStoredCore(wanted);
-  if (stored ? exists(pathOfCopy(dir, process, *stored)) : wait == Millis(0)) return -1;
+  if (stored ? wasCopied(dir, process, *stored) : wait == Millis(0)) return -1;
   return forkWorker(
       [&, shim = ::getpid()] {
         return becomeWorkerOf(shim) && awaitAndCopyCore(dir, process, wanted, wait);

@@ -191,6 +191,8 @@ std::optional<CoreName> parseReportFileName(std::string_view name) {
 
 std::string executableNoteOf(const std::string& core) { return "." + core + ".executable"; }
 
+std::string copyMarkOf(const std::string& core) { return "." + core + ".copied"; }
+
 // A name has seconds; which of two within one is the newer, the files tell.
 WallTime timeOfKeptFile(const std::optional<CoreName>& name, const struct stat& info) {
   const WallTime written(

@@ -62,6 +62,8 @@ std::string reportFileName(const CoreName& name);
 std::optional<CoreName> parseReportFileName(std::string_view name);
 // The file in which shims before 0.9.0 have noted the program of this core.
 std::string executableNoteOf(const std::string& core);
+// An empty file beside a copy from a collector, so that a deleted copy is not made again.
+std::string copyMarkOf(const std::string& core);
 
 // The time of its last write. A name, if it has one of ours, overrides that.
 WallTime timeOfKeptFile(const std::optional<CoreName>& name, const struct stat& info);

@@ -228,6 +228,7 @@ void removeOldCrashFiles(const std::string& dir, bool are_reports) {
   std::sort(kept.begin(), kept.end());
   for (size_t i = 0; i + kMaxCores < kept.size(); ++i) {
     ::unlink(paths::join(dir, executableNoteOf(kept[i].second)).c_str());
+    ::unlink(paths::join(dir, copyMarkOf(kept[i].second)).c_str());
     ::unlink(paths::join(dir, kept[i].second).c_str());
   }
 }

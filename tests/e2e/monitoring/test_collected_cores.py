@@ -71,6 +71,8 @@ class CollectedCores(SharedCluster):
         self.assertEqual((listed["pid"], kept.stat().st_mode & 0o777), (crash.pid, 0o600))
         fetched = self.c.json("cores", service, "--fetch", Path(self.c.directory, service))
         self.assertTrue(Path(fetched["core"]).read_bytes() == crash.core)
+        kept.unlink()
+        self.assertEqual(self.c.json("cores", service)["cores"], [])
 
     @unittest.skipUnless(shutil.which("zstd"), "it needs zstd")
     def test_systemd_coredump(self) -> None:
