@@ -2,6 +2,7 @@
 
 #include <fmt/ranges.h>
 
+#include "model/config/master_service.h"
 #include "ops/plan/core_dump_command.h"
 #include "ops/plan/remedies_fixed.h"
 #include "protocol/boot_hook.h"
@@ -158,6 +159,9 @@ Remedies forFinding(const Inventory& inventory, const Finding& finding) {
                                   finding.detail.empty() ? "" : ",",
                                   fmt::join(finding.names, ",")));
     case Trouble::kReplacedLibrary:
+      if (finding.names.front().starts_with(fmt::format("{}/", kMasterService)))
+        return byHand(fmt::format("run `clusterctl stop {0}`, and then `clusterctl start {0}`",
+                                  finding.names.front()));
       return {commandStep("Restart it", "restart " + finding.names.front())};
     case Trouble::kRemoveIpc:
       return byHand(fmt::format(

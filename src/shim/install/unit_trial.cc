@@ -25,10 +25,11 @@ Result<void> tryStartAsUnit(const std::string& root, const std::string& binary) 
       Deadline::in(kUnitTrialTime));
   CCTL_CHECK(removeTree(link));
   if (result && result->exit_status == 0) return {};
+  const std::string cause =
+      result ? result->err.substr(0, result->err.find('\n')) : result.error().message;
   const std::string advice = selinuxAdvice(root);
-  return fail(Code::kRefused, "systemd cannot start {} as root, so the running shim stays: {}{}",
-              binary,
-              result ? result->err.substr(0, result->err.find('\n')) : result.error().message,
+  return fail(Code::kRefused, "systemd cannot start {} as root, so the running shim stays{}{}",
+              binary, cause.empty() ? "" : ": " + cause,
               advice.empty() ? "; see `journalctl -e` there" : advice);
 }
 

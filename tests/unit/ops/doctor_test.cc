@@ -2,6 +2,8 @@
 
 #include <doctest/doctest.h>
 
+#include "ops/plan/remedies.h"
+#include "ops/plan/remedies_host.h"
 #include "unit/model/inventory_fixture.h"
 
 using namespace cctl;
@@ -270,6 +272,13 @@ TEST_CASE("doctor: a fixed port that an outgoing connection may get") {
   CHECK(only(exam, "ports: {grpc: 50051}\n").names == std::vector<std::string>{"50051"});
   exam.reply->local_ports_reserved = "80,50051";
   CHECK(judged(exam, "ports: {grpc: 50051}\n").empty());
+}
+
+TEST_CASE("doctor: a master with a replaced library is stopped and started") {
+  HostExam exam = healthy();
+  exam.reply->instances = {{.service = "clusterctl-master", .index = 1, .replaced_files = {"/a"}}};
+  const std::string advice = remediesText(forFinding(Inventory(), only(exam)));
+  CHECK(advice.find("`clusterctl start clusterctl-master/1`") != std::string::npos);
 }
 
 TEST_CASE("doctor: swap and logind give warnings") {
