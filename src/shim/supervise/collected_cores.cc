@@ -6,6 +6,7 @@
 
 #include <cstdio>
 
+#include "base/cancel.h"
 #include "base/core_file.h"
 #include "base/file.h"
 #include "model/core/host_paths.h"

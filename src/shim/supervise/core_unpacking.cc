@@ -10,6 +10,7 @@
 #include <functional>
 #include <memory>
 
+#include "base/cancel.h"
 #include "shim/launch/child.h"
 #include "shim/launch/host_plans.h"
 #include "shim/launch/launcher.h"

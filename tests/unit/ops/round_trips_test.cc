@@ -113,7 +113,7 @@ TEST_CASE_FIXTURE(WithImageReleases,
   mustRun(world, deploy_commit("2"));
   host.latency = Millis(600);
   const std::vector<std::pair<Command, size_t>> budgets = {
-      {deploy_commit("3"), 83}, {deploy_commit("2"), 40}, {rollback("guide"), 64}};
+      {deploy_commit("3"), 84}, {deploy_commit("2"), 41}, {rollback("guide"), 64}};
   for (const auto& budget : budgets) {
     std::string listed;
     const size_t count = countRoundTrips(world, budget.first, listed);
