@@ -38,6 +38,11 @@ Result<int> parseScaleCount(const ServiceName& service, const std::string& text)
 
 Result<ops::ScaleRequest> scaleRequest(Context& context, const ScaleOptions& options) {
   ops::ScaleRequest request = options.request;
+  if (const size_t at = options.service.find('=');
+      at != std::string::npos)  // as other tools have it
+    return fail(Code::kUsage, "write 'clusterctl scale {} {}'",
+                printable(options.service.substr(0, at)),
+                printable(options.service.substr(at + 1)));
   CCTL_TRY(request.service, asUsage(parseServiceName(options.service)));
   CCTL_TRY(const Target target, targetNamed(context, options.service));
   if (!target.processes.empty())

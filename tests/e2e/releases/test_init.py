@@ -230,7 +230,7 @@ class AdviceTest(InitCase):
         hint = re.search("write like `(.*?)`", self.shop.run("validate", check=65).stderr)[1]
         self.shop.edit("services/shop.yaml", "replicas: 3", hint)
         self.shop.run("validate")
-        self.assertIn("per_host", self.shop.run("scale", "shop=3", check=64).stderr)
+        self.assertIn("scale shop 3", self.shop.run("scale", "shop=3", check=64).stderr)
 
 
 class WithTest(InitCase):
