@@ -951,7 +951,7 @@ class ChangeTest(Scenarios):
         self.c.bed.cut(3, 0)
         try:
             self.c.release(store, "1.1.0")
-            done = self.c.run("deploy", store, "1.1.0")
+            done = self.c.run("deploy", store, "1.1.0", "--skip-unreachable")
             self.assertRegex(done.stderr, rf"{user}/1.*still has the old endpoints")
         finally:
             self.c.bed.heal(3)

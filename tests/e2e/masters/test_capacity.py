@@ -41,6 +41,8 @@ class CapacityTest(FailureCase):
         master.await_log("web/0: failed over to host2")
         self.c.bed.boot(3)
         self.await_states(master, {3: "up"})
+        # The master records the move in the background.
+        wait_for(lambda: "web/0" in self.c.run("registry", "show", "host/host3", check=None).stdout, what="the record")
         self.c.run("undrain", "host3", "--back", "-y", "--lock-wait", "60s")
         self.await_seen(1, "web", "host3 ready")
 
