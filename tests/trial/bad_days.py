@@ -37,7 +37,7 @@ def crash_loop(fleet, instance):
     with marked(fleet, instance, "crash"):
         fleet.c.bed.exec(host_number(instance), "kill", "-KILL", str(instance["pid"]))
         yield
-    fleet.run(f"start {instance['instance']}")
+    fleet.run(f"start {instance['service']}")  # a lower count may have removed the instance
 
 
 @contextlib.contextmanager
@@ -138,6 +138,7 @@ def live_through(fleet, event, fault, dice):
             left.pop(0)
     if left:
         wait_for(lambda: all(one["state"] == "ready" for one in fleet.instances(service)), 180, "the end of the fault")
+        fleet.run("sync")  # a host that has returned may still run old copies, which hold fixed ports
     for command in left:
         fleet.record.say(f"  after the repair: {command}")
         fleet.run(command, (success_of(command),))
