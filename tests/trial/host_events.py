@@ -61,7 +61,7 @@ def full_disk(year):
         with any_change(year, excuse):
             year.bed.exec(host, "fallocate -l 2G /opt/filler; ! cat /dev/zero >>/opt/filler")
             year.let_it_last(time.time())
-        year.bed.exec(host, "rm /opt/filler")
+        year.bed.exec(host, "rm /opt/filler && sync -f /opt")  # or a power loss would bring it back
 
 
 def firewall_reload(year):
