@@ -54,7 +54,10 @@ class ContainerFaults(FaultCase):
             return [*Path(self.root, "containers").iterdir(), *Path("/sys/fs/cgroup").glob("*/*/cgroup.procs"),
                     *processes - {os.getpid(), *self.shim_processes()}]
 
-        wait_until(lambda: not remains(), what="the removal of the containers")
+        try:
+            wait_until(lambda: not remains(), what="the removal of the containers")
+        except AssertionError as error:
+            self.fail(f"{error}: {remains()}")
         self.assertEqual(mount_points() - self.mounts, set())
 
     def test_one_process_at_a_time_loses_nothing(self):

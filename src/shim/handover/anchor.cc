@@ -15,10 +15,10 @@
 
 #include "model/core/host_paths.h"
 #include "shim/handover/fd_store.h"
+#include "shim/handover/survivors.h"
 #include "shim/logs/log_mover.h"
 #include "shim/os/proc.h"
 #include "shim/persist/state_memory.h"
-#include "shim/handover/survivors.h"
 
 namespace cctl::shim {
 namespace {
@@ -64,6 +64,7 @@ class Anchor {
     for (const int signal : {SIGCHLD, SIGTERM, SIGINT}) sigaddset(&signals_, signal);
     ::sigprocmask(SIG_BLOCK, &signals_, nullptr);
     startSupervisor();
+    reapAll();  // the supervisor that this may have been has taken the signals for its zombies
     while (!done_) {
       const bool alone = supervisor_ <= 0;
       const int signal = ::sigtimedwait(&signals_, nullptr, alone ? &kRest : nullptr);

@@ -1346,6 +1346,21 @@ class Survival(ShimTest):
                                      if s["state"] == "ready" and s["pid"] != reply["pid"]])
         self.assertEqual(begun_with(status[0]["pid"]), before)
 
+    def test_a_supervisor_that_becomes_the_anchor_reaps_what_had_ended_before(self):
+        # The main process stays a zombie while the supervisor waits for its child.
+        asked = os.path.join(self.base, "asked")
+        script = f"""#!/bin/sh
+(trap 'touch {asked}' TERM; echo trapped; while :; do sleep 0.05; done) &
+exec sleep 1000
+""".encode()
+        _, reply = self.deploy(self.client, {"bin/w": (script, True)}, ["bin/w"], stop_grace=600_000)
+        wait_until(lambda: "trapped" in self.log_text())
+        os.kill(reply["pid"], signal.SIGKILL)
+        wait_until(lambda: os.path.exists(asked))
+        self.assertTrue(os.path.exists(f"/proc/{reply['pid']}"))
+        self.kill_one("anchor")
+        wait_until(lambda: not os.path.exists(f"/proc/{reply['pid']}"), what="the end of the zombie")
+
     def test_an_order_to_go_is_not_undone(self):
         before = self.info()
         self.client.ask("shutdown", caller=CALLER)
