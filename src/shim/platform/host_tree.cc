@@ -387,9 +387,10 @@ class HostTree final : public ProcessTree {
   ExitReport readStatus() const {
     if (auto own = main_.own_child ? peekExit(main_.pid) : std::nullopt) return std::move(*own);
     ExitReport report;
+    // The zombie comes first, because the anchor may log and reap it between the two readings.
+    const std::optional<int> of_zombie = foreignStatus(main_);
     const auto logged = host_.exits.find(main_.pid, main_.start_ticks);
-    if (const auto status = logged ? logged->status : foreignStatus(main_))
-      setWaitStatus(*status, report);
+    if (const auto status = logged ? logged->status : of_zombie) setWaitStatus(*status, report);
     if (!logged) return report;
     report.cpu_user = Millis(logged->cpu_user_ms);
     report.cpu_system = Millis(logged->cpu_system_ms);

@@ -348,8 +348,9 @@ class FaultCase(ShimTest):
     def kill_anchor(self):
         anchor, supervisor = self.shim_processes()
         # A supervisor that lives is enough: even one that has not come to its exec.
+        before = time.time()
         if anchor and supervisor and lives(supervisor) and kill(anchor):
-            self.anchor_kills.append(time.time())
+            self.anchor_kills.append((before, time.time()))
             self.did("kill anchor", anchor)
 
     def kill_both(self):
@@ -554,7 +555,7 @@ class FaultCase(ShimTest):
         for event in unknown + self.journal.lost if complete else []:
             at = datetime.datetime.fromisoformat(event["at"].replace("Z", "+00:00")).timestamp()
             began = boot + event["exit"].get("start_ticks", 0) / os.sysconf("SC_CLK_TCK")
-            if not any(began - 0.1 <= kill <= at for kill in self.anchor_kills):
+            if not any(began - 0.1 <= after and before <= at for before, after in self.anchor_kills):
                 self.complain(f"how it ended is not known: {event}")
         return len(unknown)
 
