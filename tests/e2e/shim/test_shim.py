@@ -1348,15 +1348,12 @@ class Survival(ShimTest):
 
     def test_a_supervisor_that_becomes_the_anchor_reaps_what_had_ended_before(self):
         # The main process stays a zombie while the supervisor waits for its child.
-        asked = os.path.join(self.base, "asked")
-        script = f"""#!/bin/sh
-(trap 'touch {asked}' TERM; echo trapped; while :; do sleep 0.05; done) &
-exec sleep 1000
-""".encode()
-        _, reply = self.deploy(self.client, {"bin/w": (script, True)}, ["bin/w"], stop_grace=600_000)
+        script = b"#!/bin/sh\n(trap '' TERM; echo trapped; exec sleep 1000) &\nexec sleep 1000\n"
+        _, reply = self.deploy(self.client, {"bin/w": (script, True)}, ["bin/w"], stop_grace=60000)
         wait_until(lambda: "trapped" in self.log_text())
-        os.kill(reply["pid"], signal.SIGKILL)
-        wait_until(lambda: os.path.exists(asked))
+        self.client.begin("stop", instance={"service": "svc", "index": 0}, hold=True, caller=CALLER)
+        wait_until(lambda: not alive(reply["pid"]))
+        self.status(self.connect())  # by its answer, the supervisor has seen the exit
         self.assertTrue(os.path.exists(f"/proc/{reply['pid']}"))
         self.kill_one("anchor")
         wait_until(lambda: not os.path.exists(f"/proc/{reply['pid']}"), what="the end of the zombie")
