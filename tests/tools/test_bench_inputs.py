@@ -1,7 +1,10 @@
 """The benchmarks install what they need."""
 
+import os
 import runpy
 import shutil
+import subprocess
+import sys
 import tempfile
 import unittest
 from pathlib import Path
@@ -17,3 +20,12 @@ class NewCloneTest(unittest.TestCase):
                 shutil.copytree(TOP / part, clone / part, ignore=shutil.ignore_patterns("node_modules"))
             application = runpy.run_path(str(clone / "bench/everyday/application.py"))["Application"](clone, quick=True)
             self.assertTrue((application.directory / "packages/0/node_modules/package.json").is_file())
+
+    def test_every_benchmark_loads_beside_the_python_package_of_supervisord(self):
+        with tempfile.TemporaryDirectory() as directory:
+            Path(directory, "supervisor").mkdir()
+            Path(directory, "supervisor/__init__.py").touch()
+            listed = subprocess.run([sys.executable, "-B", TOP / "bench/run.py", "--list"], capture_output=True,
+                                    text=True, env={**os.environ, "PYTHONPATH": directory})
+        self.assertEqual(listed.returncode, 0, listed.stderr)
+        self.assertIn("fleet", listed.stdout)
