@@ -49,9 +49,8 @@ void warnOfRemaining(Operation& operation, const Snapshot& snapshot, const Recon
         !inUseAmong(operation.fleet, {HostName(host)}).empty())
       warnOfUnreachable(
           operation, HostName(host),
-          fmt::format("is unreachable, as it was when {} was changed: instances that were moved "
-                      "or removed may still run there until 'clusterctl sync' reaches it",
-                      snapshot.service));
+          "is unreachable: instances that were moved or removed may still run there until "
+          "'clusterctl sync' reaches it");
   for (const StateDifference& one : done.repaired)
     if (one.kind == Wrong::kUnpublished && desired.rolling_to.empty() &&
         one.endpoint->version.str() != desired.version)

@@ -34,6 +34,17 @@ TEST_CASE("engine: sync removes an orphan with a fencing token") {
   CHECK(world.running("svc") == Lines{"host1 1", "host3 1"});
 }
 
+TEST_CASE("engine: the warning about instances left on a host names no other service") {
+  World world = deployedWorld("{group: everywhere, count: 2}");
+  world.putService("front", "{hosts: [host1]}");
+  world.host(2).cut = true;
+  run(world, migrate("svc/1", "host3", [](auto& request) { request.skip_unreachable = true; }));
+  const Outcome outcome = run(world, deploy("front", "1"));
+  INFO(outcome.text());
+  CHECK(outcome.warned("may still run there"));
+  CHECK_FALSE(outcome.warned("svc"));
+}
+
 TEST_CASE("engine: a reload of a dependent service carries a fencing token") {
   World world = deployedWorld();
   putDependent(world, "front", "{hosts: [host3]}", "svc", "reload");
