@@ -32,7 +32,7 @@ enum class Trouble {
   kCoresPiped,        // the same
   kCoresLimited,      // names: services that want larger cores; limit: bytes
   kCollectorLimit,    // the same; detail: the collector
-  kPortsOverlap,      // detail: ip_local_reserved_ports; amount, limit: ip_local_port_range
+  kPortsOverlap,      // detail: the ports to reserve; amount, limit: ip_local_port_range
   kFixedPortOverlap,  // the same; names: the ports
   kReplacedLibrary,   // names: one instance; detail: the files
   kRemoveIpc,         // names: instances; detail: their user

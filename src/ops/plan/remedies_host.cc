@@ -154,10 +154,9 @@ Remedies forFinding(const Inventory& inventory, const Finding& finding) {
       return byHand(
           "put Storage=external, ProcessSizeMax=32G and ExternalSizeMax=32G under [Coredump] in "
           "/etc/systemd/coredump.conf.d/clusterctl.conf there");
+    case Trouble::kPortsOverlap:
     case Trouble::kFixedPortOverlap:
-      return bySysctl(fmt::format("net.ipv4.ip_local_reserved_ports={}{}{}", finding.detail,
-                                  finding.detail.empty() ? "" : ",",
-                                  fmt::join(finding.names, ",")));
+      return bySysctl("net.ipv4.ip_local_reserved_ports=" + finding.detail);
     case Trouble::kReplacedLibrary:
       if (finding.names.front().starts_with(fmt::format("{}/", kMasterService)))
         return byHand(fmt::format("run `clusterctl stop {0}`, and then `clusterctl start {0}`",
@@ -174,10 +173,6 @@ Remedies forFinding(const Inventory& inventory, const Finding& finding) {
           "there{}, and run `fagenrules --load`",
           inventory.root,
           inventory.root.starts_with('~') ? ", with the home directory for ~" : ""));
-    case Trouble::kPortsOverlap:
-      return bySysctl(fmt::format("net.ipv4.ip_local_reserved_ports={}{}{}-{}", finding.detail,
-                                  finding.detail.empty() ? "" : ",", inventory.ports.first,
-                                  inventory.ports.last));
     case Trouble::kLimitsIgnored:
       return byHand("run the shim as root (become: sudo) under systemd, or remove the limits");
     case Trouble::kLimitTooHigh:

@@ -4,12 +4,9 @@
 
 #include <algorithm>
 #include <map>
-#include <set>
 
 #include "base/text.h"
 #include "model/core/utf8.h"
-#include "model/parse/reader.h"
-#include "model/parse/schema.h"
 
 namespace cctl::ops {
 namespace {
@@ -37,23 +34,6 @@ void addCollectorLimit(const HostName& host, const std::vector<const Manifest*>&
   for (const Manifest* manifest : services)
     if (losesLargeCores(*manifest, reply)) finding.names.push_back(manifest->service.str());
   if (!finding.names.empty()) findings.push_back(std::move(finding));
-}
-
-void addFixedPorts(const HostName& host, const std::vector<const Manifest*>& services,
-                   const protocol::DoctorReply& reply, std::vector<Finding>& findings) {
-  std::set<int> ports;
-  for (const Manifest* manifest : services)
-    for (const Port& port : manifest->ports)
-      if (const int number = port.fixed.value_or(0);
-          number > 0 && number >= reply.local_port_low && number <= reply.local_port_high &&
-          !isReserved(reply.local_ports_reserved, number, number))
-        ports.insert(number);
-  if (ports.empty()) return;
-  Finding finding = hostWarning(host, Trouble::kFixedPortOverlap, reply.local_ports_reserved);
-  for (const int number : ports) finding.names.push_back(std::to_string(number));
-  finding.amount = static_cast<uint64_t>(reply.local_port_low);
-  finding.limit = static_cast<uint64_t>(reply.local_port_high);
-  findings.push_back(std::move(finding));
 }
 
 // "libc.so.6, libm.so.6, libz.so.1 and 2 other files"
@@ -87,24 +67,11 @@ void addInstanceFindings(const HostName& host, const protocol::DoctorReply& repl
 
 }  // namespace
 
-bool isReserved(std::string_view reserved, int first, int last) {
-  while (!reserved.empty()) {
-    const std::string_view part = reserved.substr(0, reserved.find(','));
-    reserved.remove_prefix(std::min(part.size() + 1, reserved.size()));
-    const size_t dash = part.find('-');
-    const auto low = parseInteger(part.substr(0, dash));
-    const auto high = dash == std::string_view::npos ? low : parseInteger(part.substr(dash + 1));
-    if (low && high && *low <= first && last <= *high) return true;
-  }
-  return false;
-}
-
 std::vector<Finding> findDistributionTroubles(const HostName& host,
                                               const std::vector<const Manifest*>& services,
                                               const protocol::DoctorReply& reply) {
   std::vector<Finding> findings;
   addCollectorLimit(host, services, reply, findings);
-  addFixedPorts(host, services, reply, findings);
   addInstanceFindings(host, reply, findings);
   if (reply.has_fapolicyd) findings.push_back(hostWarning(host, Trouble::kFapolicyd));
   return findings;

@@ -19,6 +19,7 @@
 #include "ops/plan/remedies_host.h"
 #include "ops/queries/container_trial.h"
 #include "ops/queries/distribution_findings.h"
+#include "ops/queries/port_overlaps.h"
 #include "protocol/ingress.h"
 #include "registry/refused_login.h"
 #include "transport/fan_out.h"
@@ -246,7 +247,7 @@ class Judge {
     judgeClock();
     judgeCores(reply);
     judgeCoreSize(reply);
-    judgePorts(reply);
+    appendTo(findings_, findPortOverlaps(exam_.host, inventory_.ports, services_, reply));
     addExposedPorts({exam_.hello.addresses, reply.listeners});
     judgeLimits(reply);
     appendTo(findings_, findDistributionTroubles(exam_.host, services_, reply));
@@ -332,17 +333,6 @@ class Judge {
     Finding& finding = add(Trouble::kCoresLimited, Level::kWarning);
     finding.names = std::move(names);
     finding.limit = *reply.core_hard;
-  }
-
-  void judgePorts(const protocol::DoctorReply& reply) {
-    const int first = std::max<int>(inventory_.ports.first, reply.local_port_low);
-    const int last = std::min<int>(inventory_.ports.last, reply.local_port_high);
-    if (reply.local_port_high == 0 || first > last ||
-        isReserved(reply.local_ports_reserved, first, last))
-      return;
-    Finding& finding = add(Trouble::kPortsOverlap, Level::kWarning, reply.local_ports_reserved);
-    finding.amount = static_cast<uint64_t>(reply.local_port_low);
-    finding.limit = static_cast<uint64_t>(reply.local_port_high);
   }
 
   void addExposedPorts(const HostSockets& sockets) {

@@ -65,13 +65,6 @@ TEST_CASE("doctor keeps the precondition of a remedy") {
   CHECK(advice == "revert the manifest, then run clusterctl apply web");
 }
 
-TEST_CASE("reserved ports are added to those that are reserved already") {
-  CHECK(textOf(Trouble::kPortsOverlap, "8080", {}, 29000, 60999)
-            .mend.find("ip_local_reserved_ports=8080,21000-29999") != std::string::npos);
-  CHECK(textOf(Trouble::kPortsOverlap, "", {}, 29000, 60999)
-            .mend.find("ip_local_reserved_ports=21000-29999") != std::string::npos);
-}
-
 TEST_CASE("cores that are piped: where they go by name") {
   CHECK(textOf(Trouble::kCoresPiped, "|/lib/systemd/systemd-coredump %P")
             .mend.find("coredumpctl dump PID >") != std::string::npos);

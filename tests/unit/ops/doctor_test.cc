@@ -243,8 +243,9 @@ TEST_CASE("doctor: the pool of ports against those of outgoing connections") {
   HostExam exam = healthy();
   exam.reply->local_port_low = 29'000;
   CHECK(only(exam).trouble == Trouble::kPortsOverlap);
+  CHECK(only(exam).detail == "21000-29999");
   exam.reply->local_ports_reserved = "80,29500-29600";
-  CHECK(only(exam).detail == "80,29500-29600");
+  CHECK(only(exam).detail == "80,29500-29600,21000-29999");
   for (const char* reserved : {"21000-29999", "80,29000-30000", "1-65535,x"}) {
     exam.reply->local_ports_reserved = reserved;
     CHECK_MESSAGE(judged(exam).empty(), reserved);
@@ -272,6 +273,17 @@ TEST_CASE("doctor: a fixed port that an outgoing connection may get") {
   CHECK(only(exam, "ports: {grpc: 50051}\n").names == std::vector<std::string>{"50051"});
   exam.reply->local_ports_reserved = "80,50051";
   CHECK(judged(exam, "ports: {grpc: 50051}\n").empty());
+}
+
+TEST_CASE("doctor: the advice for the pool and that for a fixed port do not undo each other") {
+  HostExam exam = healthy();
+  exam.reply->local_port_low = 29'000;
+  exam.reply->local_ports_reserved = "80";
+  const std::vector<Finding> findings = judged(exam, "ports: {grpc: 50051}\n");
+  REQUIRE(findings.size() == 2);
+  for (const Finding& finding : findings)
+    CHECK(remediesText(forFinding(Inventory(), finding))
+              .find("ip_local_reserved_ports=80,21000-29999,50051,") != std::string::npos);
 }
 
 TEST_CASE("doctor: a master with a replaced library is stopped and started") {
