@@ -10,6 +10,7 @@
 #include "cli/commands/parallel_option.h"
 #include "cli/commands/release_sources.h"
 #include "cli/commands/removed_clients.h"
+#include "cli/commands/signer_exit.h"
 #include "cli/exit_codes.h"
 #include "cli/format/failure_summary.h"
 #include "cli/format/folded_plans.h"
@@ -19,7 +20,6 @@
 #include "ops/commands/apply_inventory.h"
 #include "ops/commands/saved_plan.h"
 #include "ops/engine/change.h"
-#include "ops/masters/signer_drift.h"
 #include "ops/plan/remedies.h"
 
 namespace cctl::cli {
@@ -370,12 +370,9 @@ int applyExitCode(const ops::ApplyOutcome& outcome, const ops::Proposal& plan) {
 // What `apply` has found besides the services.
 struct OtherFindings {
   bool still_differs = false;
-  bool keeps_revoked_key = false;  // the masters do
+  ops::RevokedKey revoked_key = ops::RevokedKey::kNone;
 
-  int exitCode(int of_services) const {
-    const bool is_minor = of_services == kExitOk || of_services == kExitUnreachable;
-    return keeps_revoked_key && is_minor ? kExitFailed : of_services;
-  }
+  int exitCode(int of_services) const { return withRevokedKey(revoked_key, of_services); }
 };
 
 Result<int> reportApplied(Context& context, const ops::ApplyOutcome& outcome,
@@ -428,9 +425,10 @@ int reportNothing(Context& context, const ops::Propagation& propagation, ops::Pr
     return exit_code;
   }
   std::string text = clusterText(context, plan);
-  context.print(text + (other.keeps_revoked_key ? "apply: the masters keep their old signers\n"
-                        : other.still_differs   ? "apply: no instance was changed\n"
-                                                : "apply: nothing to do\n"));
+  const bool keeps_signers = other.revoked_key != ops::RevokedKey::kNone;
+  context.print(text + (keeps_signers         ? "apply: the masters keep their old signers\n"
+                        : other.still_differs ? "apply: no instance was changed\n"
+                                              : "apply: nothing to do\n"));
   return exit_code;
 }
 
@@ -488,9 +486,9 @@ Result<int> runApply(Context& context, PlanOptions options) {
            ops::applyInventory(*operation, request, {verify, confirm}));
   CCTL_TRY(const bool has_other_edits,
            applyOtherInputs(context, outcome.proposal, !request.service, request.dry_run));
-  const OtherFindings other{
-      .still_differs = has_other_edits || operation->checkout->has_yielded,
-      .keeps_revoked_key = ops::warnOfSignerDrift(*operation) && !request.dry_run};
+  const ops::RevokedKey revoked_key = ops::warnOfSignerDrift(*operation);
+  const OtherFindings other{.still_differs = has_other_edits || operation->checkout->has_yielded,
+                            .revoked_key = request.dry_run ? ops::RevokedKey::kNone : revoked_key};
   if (outcome.proposal.empty())
     return reportNothing(context, outcome.propagation, outcome.proposal, other);
   if (request.dry_run) showClientsOfRemoved(context, *operation, outcome.proposal);

@@ -5,6 +5,7 @@
 #include "base/text.h"
 #include "cli/command.h"
 #include "cli/commands/registry_etcd.h"
+#include "cli/commands/signer_exit.h"
 #include "cli/exit_codes.h"
 #include "cli/format/registry_text.h"
 #include "cli/format/report.h"
@@ -12,7 +13,6 @@
 #include "ops/core/host_errors.h"
 #include "ops/engine/sync.h"
 #include "ops/fleet/fleet_acceptors.h"
-#include "ops/masters/signer_drift.h"
 #include "ops/state/registry_care.h"
 
 namespace cctl::cli {
@@ -383,7 +383,8 @@ Result<int> runSync(Context& context) {
   for (const auto& [host, problems] : outcome.views)
     for (const std::string& problem : problems) context.progress().warning(host.str(), problem);
   const int exit_code = errorsExitCode(ops::countAsAway(outcome.propagation.missed));
-  if (ops::warnOfSignerDrift(*operation) && !dry_run) return kExitFailed;
+  const ops::RevokedKey revoked_key = ops::warnOfSignerDrift(*operation);
+  if (!dry_run && withRevokedKey(revoked_key, exit_code) == kExitFailed) return kExitFailed;
   if (exit_code == kExitOk && outcome.unsent) return kExitFailed;
   return outcome.views.empty() ? withPropagation(outcome.propagation, exit_code) : kExitFailed;
 }

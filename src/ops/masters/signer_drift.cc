@@ -57,7 +57,7 @@ Result<SignerDrift> driftOfUnreachableMasters(Operation& operation, const SignOf
           "the masters have another allowed_signers than this checkout, and none of their hosts "
           "is reachable: they still accept any key that you have removed",
       .is_outdated = is_outdated,
-      .keeps_revoked_key = !is_outdated};
+      .revoked_key = is_outdated ? RevokedKey::kNone : RevokedKey::kPossible};
 }
 
 }  // namespace
@@ -90,21 +90,21 @@ Result<SignerDrift> findSignerDrift(Operation& operation) {
   SignerDrift drift{.text = describeDrift(masters, checkout, revoked)};
   if (drift.text.empty()) return drift;
   drift.is_outdated = isLocalFileOutdated(operation, kBundledSigners, checkout.signers);
-  drift.keeps_revoked_key = !revoked.empty() && !drift.is_outdated;
+  if (!revoked.empty() && !drift.is_outdated) drift.revoked_key = RevokedKey::kAccepted;
   return drift;
 }
 
-bool warnOfSignerDrift(Operation& operation) {
-  if (operation.isCancelled()) return false;
+RevokedKey warnOfSignerDrift(Operation& operation) {
+  if (operation.isCancelled()) return RevokedKey::kNone;
   const Result<SignerDrift> drift = findSignerDrift(operation);
   if (!drift) {
     operation.warnOnce("", "cannot tell which signers the masters trust: " + drift.error().message);
-    return false;
+    return RevokedKey::kNone;
   }
   if (!drift->text.empty())
     operation.warnOnce("", fmt::format("{}; {}run 'clusterctl sync' and confirm", drift->text,
                                        drift->is_outdated ? "update your checkout, or " : ""));
-  return drift->keeps_revoked_key;
+  return drift->revoked_key;
 }
 
 }  // namespace cctl::ops

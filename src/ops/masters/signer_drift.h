@@ -14,16 +14,23 @@ namespace cctl::ops {
 std::set<std::string> revokedSigners(const SignOffRule& masters, const SignOffRule& checkout,
                                      WallTime now);
 
+// Whether the masters accept a key that the checkout has removed.
+enum class RevokedKey {
+  kNone,
+  kPossible,  // the file was edited, and none of their hosts is reachable
+  kAccepted,
+};
+
 struct SignerDrift {
-  std::string text{};              // what differs; empty if nothing does
-  bool is_outdated = false;        // the checkout has an earlier version of `allowed_signers`
-  bool keeps_revoked_key = false;  // or they may; never set for an outdated checkout
+  std::string text{};        // what differs; empty if nothing does
+  bool is_outdated = false;  // the checkout has an earlier version of `allowed_signers`
+  RevokedKey revoked_key = RevokedKey::kNone;  // always kNone for an outdated checkout
 };
 
 // Finds nothing in a master, without masters, or if the checkout names no `allowed_signers`.
 [[nodiscard]] Result<SignerDrift> findSignerDrift(Operation& operation);
 
-// Warns of a difference, or that it is unknown. Returns SignerDrift::keeps_revoked_key.
-bool warnOfSignerDrift(Operation& operation);
+// Warns of a difference, or that it is unknown. Returns SignerDrift::revoked_key.
+RevokedKey warnOfSignerDrift(Operation& operation);
 
 }  // namespace cctl::ops

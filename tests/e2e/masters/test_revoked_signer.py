@@ -66,6 +66,8 @@ class RevokedSignerTest(unittest.TestCase):
         self.assertIn("signers the masters trust: none of their hosts is reachable", c.run("apply").stderr)
         self.trust("bob")
         self.assertIn("still accept any key that you have removed", c.run("apply", check=2).stderr)
+        # A script that retries on 4 goes on doing so.
+        self.assertIn("still accept any key that you have removed", c.run("sync", check=4).stderr)
 
 
 if __name__ == "__main__":
