@@ -12,7 +12,7 @@ std::string hostLossText(const std::map<HostName, LossOutcome>& critical,
   const std::string instances =
       "the `failover` instances" + (subject.empty() ? "" : " of " + subject);
   if (critical.empty())
-    return fmt::format("any one host can be lost: the others have room for {}\n", instances);
+    return fmt::format("without any one host, the others have room for {}\n", instances);
   std::vector<std::string> names;
   names.reserve(critical.size());
   for (const auto& [host, outcome] : critical) names.push_back(host.str());

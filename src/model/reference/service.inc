@@ -1892,7 +1892,7 @@ R"json({
      "pattern": "^[0-9]+(ms|s|m|h|d)$"
     },
     "min_serving": {
-     "description": "The fewest instances that must keep serving while a command stops others. It must be below the number of instances. Default: none; a command only spares the last instance that serves.",
+     "description": "The fewest instances that must keep serving while a command stops others. It must be below the number of instances. Default: none; a command on a service that is already degraded warns and goes on.",
      "type": [
       "integer",
       "string"

@@ -59,7 +59,7 @@ class CapacityTest(FailureCase):
 
         self.assertNotIn("be lost", top())
         self.deploy("web", [2, 3], count=1, more=FAILOVER)
-        self.assertIn("any one host can be lost", top())
+        self.assertIn("without any one host, the others have room", top())
         self.assertNotIn("be lost", top("db"))
 
     def test_a_deploy_takes_the_sizes_from_the_leader_and_a_saved_plan_keeps_its_host(self):

@@ -53,7 +53,7 @@ function HostLossAnswer({ loss }: { loss: HostLoss }) {
   if (loss.can_lose_any_host) {
     return (
       <Callout tone="good">
-        <strong>Any one host can be lost.</strong> The others have room for the instances that fail over.
+        <strong>There is room to lose any one host.</strong> The others can take the instances that fail over.
       </Callout>
     );
   }
