@@ -142,7 +142,7 @@ const STEPS = {
     await link("Hosts").click();
     await checkMarkupIsText(card("All hosts"));
     await appears("Memory reserved", card("All hosts"));
-    await appears(/(Any one|Not every) host can be lost/);
+    await appears(/room to lose any one host|Not every host can be lost/);
     await link("host1").click();
     await page.getByRole("img", { name: "Memory in the last hour" }).waitFor();
     await appears(/version 1.0.0/, card("Logs"));
