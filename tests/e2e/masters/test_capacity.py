@@ -57,10 +57,11 @@ class CapacityTest(FailureCase):
         def top(*target):
             return self.c.run("top", *target, "-n", "1", "--interval", "100ms").stdout
 
-        self.assertNotIn("be lost", top())
+        either_answer = "be lost|have room"
+        self.assertNotRegex(top(), either_answer)
         self.deploy("web", [2, 3], count=1, more=FAILOVER)
         self.assertIn("without any one host, the others have room", top())
-        self.assertNotIn("be lost", top("db"))
+        self.assertNotRegex(top("db"), either_answer)
 
     def test_a_deploy_takes_the_sizes_from_the_leader_and_a_saved_plan_keeps_its_host(self):
         self.cluster_yaml += "registry: {hosts: [host1]}\n"
