@@ -347,8 +347,8 @@ class FaultCase(ShimTest):
 
     def kill_anchor(self):
         anchor, supervisor = self.shim_processes()
-        # A supervisor that lives is enough: even one that has not come to its exec.
         before = time.time()
+        # A supervisor that lives is enough: even one that has not come to its exec.
         if anchor and supervisor and lives(supervisor) and kill(anchor):
             self.anchor_kills.append((before, time.time()))
             self.did("kill anchor", anchor)
