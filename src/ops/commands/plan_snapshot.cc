@@ -3,7 +3,7 @@
 #include "model/place/placement.h"
 #include "ops/core/checkout.h"
 #include "ops/core/contacts.h"
-#include "ops/plan/snapshot.h"
+#include "ops/core/snapshot.h"
 #include "ops/state/read_sets.h"
 #include "ops/state/secret_record.h"
 

@@ -7,7 +7,7 @@
 #include "ops/core/command_snapshot.h"
 #include "ops/core/operation.h"
 #include "ops/core/probe.h"
-#include "ops/plan/snapshot.h"
+#include "ops/core/snapshot.h"
 
 namespace cctl::ops {
 

@@ -4,7 +4,7 @@
 #include "model/plan/plan.h"
 #include "ops/core/operation.h"
 #include "ops/core/render.h"
-#include "ops/plan/snapshot.h"
+#include "ops/core/snapshot.h"
 #include "protocol/stored_secrets.h"
 
 namespace cctl::ops {

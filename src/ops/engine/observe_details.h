@@ -3,8 +3,8 @@
 
 #include "ops/core/checkout.h"
 #include "ops/core/operation.h"
+#include "ops/core/snapshot.h"
 #include "ops/ingress/ingress_record.h"
-#include "ops/plan/snapshot.h"
 
 namespace cctl::ops {
 

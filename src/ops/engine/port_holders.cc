@@ -4,8 +4,8 @@
 
 #include "model/config/master_service.h"
 #include "ops/core/probe.h"
+#include "ops/core/snapshot.h"
 #include "ops/fleet/other_cluster.h"
-#include "ops/plan/snapshot.h"
 #include "protocol/diagnostics.h"
 
 namespace cctl::ops {

@@ -3,11 +3,11 @@
 
 #include "base/text.h"
 #include "ops/core/probe.h"
+#include "ops/core/snapshot.h"
 #include "ops/engine/peers.h"
 #include "ops/engine/reload_checks.h"
 #include "ops/engine/steps.h"
 #include "ops/plan/endpoint_health.h"
-#include "ops/plan/snapshot.h"
 #include "ops/state/supervision.h"
 
 namespace cctl::ops {

@@ -2,8 +2,8 @@
 #pragma once
 
 #include "model/core/node_set.h"
+#include "ops/core/snapshot.h"
 #include "ops/plan/progress.h"
-#include "ops/plan/snapshot.h"
 
 namespace cctl::ops {
 

@@ -3,8 +3,8 @@
 #include <algorithm>
 
 #include "model/config/master_service.h"
+#include "ops/core/lost_instances.h"
 #include "ops/plan/dependent_plan.h"
-#include "ops/plan/failover_plan.h"
 #include "ops/plan/recovery.h"
 #include "ops/plan/remedies.h"
 #include "ops/plan/targets.h"

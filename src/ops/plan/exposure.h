@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "model/config/inventory.h"
-#include "ops/plan/snapshot.h"
+#include "ops/core/snapshot.h"
 #include "protocol/diagnostics.h"
 
 namespace cctl::ops {

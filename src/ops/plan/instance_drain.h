@@ -6,7 +6,7 @@
 #pragma once
 
 #include "model/plan/plan.h"
-#include "ops/plan/snapshot.h"
+#include "ops/core/snapshot.h"
 
 namespace cctl::ops {
 

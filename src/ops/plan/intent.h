@@ -2,9 +2,9 @@
 #pragma once
 
 #include "ops/core/render.h"
+#include "ops/core/snapshot.h"
 #include "ops/plan/members.h"
 #include "ops/plan/progress.h"
-#include "ops/plan/snapshot.h"
 
 namespace cctl::ops {
 

@@ -1,7 +1,7 @@
 // Selects the generations to stop, by their roles (model/plan/classify.h).
 #pragma once
 
-#include "ops/plan/snapshot.h"
+#include "ops/core/snapshot.h"
 
 namespace cctl::ops {
 

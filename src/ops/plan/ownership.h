@@ -5,7 +5,7 @@
 #include <set>
 
 #include "base/clock.h"
-#include "ops/plan/snapshot.h"
+#include "ops/core/snapshot.h"
 #include "ops/state/data_owners.h"
 #include "protocol/data_copy.h"
 

@@ -5,7 +5,7 @@
 #include "base/append.h"
 #include "base/text.h"
 #include "ops/core/host_errors.h"
-#include "ops/plan/snapshot.h"
+#include "ops/core/snapshot.h"
 
 namespace cctl::ops {
 namespace {

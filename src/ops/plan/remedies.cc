@@ -7,7 +7,7 @@
 #include "base/append.h"
 #include "model/config/master_service.h"
 #include "model/config/spec.h"
-#include "ops/plan/failover_plan.h"
+#include "ops/core/lost_instances.h"
 #include "ops/plan/ownership.h"
 
 namespace cctl::ops {

@@ -4,8 +4,8 @@
 #pragma once
 
 #include "ops/core/next_step.h"
+#include "ops/core/snapshot.h"
 #include "ops/plan/remedies_fixed.h"
-#include "ops/plan/snapshot.h"
 
 namespace cctl::ops {
 

@@ -6,7 +6,7 @@
 
 #include "model/config/dependency_graph.h"
 #include "model/place/placement.h"
-#include "ops/plan/snapshot.h"
+#include "ops/core/snapshot.h"
 
 namespace cctl::ops {
 

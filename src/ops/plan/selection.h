@@ -6,7 +6,7 @@
 #include <set>
 #include <vector>
 
-#include "ops/plan/snapshot.h"
+#include "ops/core/snapshot.h"
 
 namespace cctl::ops {
 

@@ -10,7 +10,7 @@
 #include <string_view>
 #include <vector>
 
-#include "ops/plan/snapshot.h"
+#include "ops/core/snapshot.h"
 
 namespace cctl::ops {
 

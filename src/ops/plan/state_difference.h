@@ -5,7 +5,7 @@
 #include <string>
 
 #include "ops/core/next_step.h"
-#include "ops/plan/snapshot.h"
+#include "ops/core/snapshot.h"
 
 namespace cctl::ops {
 

@@ -2,7 +2,7 @@
 // all ask here.
 #pragma once
 
-#include "ops/plan/snapshot.h"
+#include "ops/core/snapshot.h"
 
 namespace cctl::ops {
 

@@ -1,6 +1,6 @@
 #include "ops/queries/outages.h"
 
-#include "ops/plan/failover_plan.h"
+#include "ops/core/lost_instances.h"
 #include "ops/plan/remedies.h"
 
 namespace cctl::ops {

@@ -3,7 +3,7 @@
 
 #include <map>
 
-#include "ops/plan/snapshot.h"
+#include "ops/core/snapshot.h"
 #include "serve/decide/flap_damper.h"
 
 namespace cctl::serve {

@@ -1,7 +1,7 @@
 // Runs the failure detector, and keeps the registers `down/H` and the brake in step with it.
 #pragma once
 
-#include "ops/plan/snapshot.h"
+#include "ops/core/snapshot.h"
 #include "ops/state/supervision.h"
 #include "serve/decide/detector.h"
 #include "serve/master/master_context.h"

@@ -1,7 +1,7 @@
 // Takes what hosts report into the model, and remembers which instances flap.
 #pragma once
 
-#include "ops/plan/snapshot.h"
+#include "ops/core/snapshot.h"
 #include "serve/decide/flap_damper.h"
 #include "serve/master/master_context.h"
 

@@ -2,7 +2,7 @@
 
 #include <doctest/doctest.h>
 
-#include "ops/plan/snapshot.h"
+#include "ops/core/snapshot.h"
 
 using namespace cctl;
 using namespace cctl::ops;

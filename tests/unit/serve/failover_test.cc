@@ -4,7 +4,7 @@
 #include <doctest/doctest.h>
 
 #include "model/place/relocation.h"
-#include "ops/plan/failover_plan.h"
+#include "ops/core/lost_instances.h"
 #include "ops/queries/outages.h"
 #include "sim/ops/invariants.h"
 #include "sim/ops/scenarios.h"

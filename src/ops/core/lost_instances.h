@@ -2,7 +2,7 @@
 #pragma once
 
 #include "model/place/placement.h"
-#include "ops/plan/snapshot.h"
+#include "ops/core/snapshot.h"
 
 namespace cctl::ops {
 

@@ -7,7 +7,7 @@
 
 #include <set>
 #include "model/plan/observed.h"
-#include "ops/plan/details.h"
+#include "ops/core/snapshot_details.h"
 #include "ops/state/open_change.h"
 #include "protocol/instances.h"
 

@@ -1,4 +1,4 @@
-#include "ops/plan/failover_plan.h"
+#include "ops/core/lost_instances.h"
 
 #include <algorithm>
 

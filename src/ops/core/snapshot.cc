@@ -1,4 +1,4 @@
-#include "ops/plan/snapshot.h"
+#include "ops/core/snapshot.h"
 
 #include <algorithm>
 #include "protocol/features.h"
