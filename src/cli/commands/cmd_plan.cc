@@ -17,10 +17,10 @@
 #include "cli/format/plan_text.h"
 #include "cli/format/report.h"
 #include "cli/terminal/wrap.h"
+#include "ops/advice/remedies.h"
 #include "ops/commands/apply_inventory.h"
 #include "ops/commands/saved_plan.h"
 #include "ops/engine/change.h"
-#include "ops/plan/remedies.h"
 
 namespace cctl::cli {
 namespace {

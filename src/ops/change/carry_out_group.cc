@@ -3,6 +3,7 @@
 #include <algorithm>
 #include "base/text.h"
 #include "model/core/auto_account.h"
+#include "ops/advice/refusals.h"
 #include "ops/artifacts/release_source.h"
 #include "ops/artifacts/spare_specs.h"
 #include "ops/artifacts/stage.h"
@@ -16,7 +17,6 @@
 #include "ops/change/rotated_secrets.h"
 #include "ops/commands/retention.h"
 #include "ops/core/contacts.h"
-#include "ops/core/findings.h"
 #include "ops/core/host_settings.h"
 #include "ops/core/observe.h"
 #include "ops/data/data_change.h"

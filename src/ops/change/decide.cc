@@ -1,6 +1,7 @@
 #include "ops/change/decide.h"
 
 #include <algorithm>
+#include "ops/advice/remedies.h"
 #include "ops/artifacts/release_source.h"
 #include "ops/change/decide_checks.h"
 #include "ops/change/decide_ports.h"
@@ -8,7 +9,6 @@
 #include "ops/ingress/ingress_rules.h"
 #include "ops/ingress/route_changes.h"
 #include "ops/plan/endpoint_health.h"
-#include "ops/plan/remedies.h"
 #include "ops/plan/scaling.h"
 #include "ops/plan/targets.h"
 

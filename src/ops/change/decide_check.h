@@ -1,11 +1,11 @@
 // What one check of decide_checks.cc reads, and how it objects.
 #pragma once
 
+#include "ops/advice/refusals.h"
+#include "ops/advice/remedies.h"
 #include "ops/change/proposal.h"
 #include "ops/change/seen.h"
-#include "ops/core/findings.h"
 #include "ops/data/data_loss.h"
-#include "ops/plan/remedies.h"
 
 namespace cctl::ops {
 

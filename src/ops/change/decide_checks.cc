@@ -8,6 +8,7 @@
 #include "model/reference/key_versions.h"
 #include "model/render/links.h"
 #include "model/render/shadowed.h"
+#include "ops/advice/remedies.h"
 #include "ops/artifacts/preflight.h"
 #include "ops/artifacts/release_source.h"
 #include "ops/change/decide_data.h"
@@ -20,7 +21,6 @@
 #include "ops/ingress/passing_routes.h"
 #include "ops/plan/exposure.h"
 #include "ops/plan/recovery.h"
-#include "ops/plan/remedies.h"
 #include "protocol/ingress.h"
 #include "protocol/runs.h"
 

@@ -4,6 +4,7 @@
 
 #include "model/config/master_service.h"
 #include "model/render/links.h"
+#include "ops/advice/refusals.h"
 #include "ops/artifacts/stage.h"
 #include "ops/change/first_deploy.h"
 #include "ops/change/former_names.h"
@@ -15,7 +16,6 @@
 #include "ops/change/storage_edits.h"
 #include "ops/commands/retire.h"
 #include "ops/core/contacts.h"
-#include "ops/core/findings.h"
 #include "ops/core/host_settings.h"
 #include "ops/data/image_user.h"
 #include "ops/data/observe_sharing.h"

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "ops/core/findings.h"
+#include "ops/advice/refusals.h"
 
 namespace cctl::ops {
 

@@ -2,8 +2,8 @@
 #pragma once
 
 #include "model/plan/planned_change.h"
+#include "ops/advice/next_step.h"
 #include "ops/change/wanted.h"
-#include "ops/core/next_step.h"
 #include "ops/state/hook_record.h"
 
 namespace cctl::ops {

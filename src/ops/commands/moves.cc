@@ -4,9 +4,9 @@
 
 #include "base/digest.h"
 #include "model/place/relocation.h"
+#include "ops/advice/refusals.h"
 #include "ops/change/carry_out.h"
 #include "ops/change/decide.h"
-#include "ops/core/findings.h"
 #include "ops/core/observe.h"
 #include "ops/engine/deployed.h"
 #include "ops/engine/host_sizes.h"

@@ -1,7 +1,7 @@
 #include "ops/commands/restore_checks.h"
 
 #include "model/config/dependency_graph.h"
-#include "ops/plan/remedies.h"
+#include "ops/advice/remedies.h"
 #include "ops/queries/data_copies.h"
 #include "ops/state/history.h"
 #include "ops/state/hook_record.h"

@@ -6,6 +6,7 @@
 #include "model/config/master_service.h"
 #include "model/place/rules.h"
 #include "model/reference/key_versions.h"
+#include "ops/advice/remedies.h"
 #include "ops/change/finish.h"
 #include "ops/core/contacts.h"
 #include "ops/core/observe.h"
@@ -15,7 +16,6 @@
 #include "ops/engine/predictions.h"
 #include "ops/engine/reconcile.h"
 #include "ops/plan/ownership.h"
-#include "ops/plan/remedies.h"
 #include "ops/plan/scaling.h"
 #include "ops/plan/targets.h"
 

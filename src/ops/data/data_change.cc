@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <chrono>
 
-#include "ops/core/findings.h"
+#include "ops/advice/refusals.h"
 #include "ops/core/observe.h"
 #include "ops/data/guests.h"
 #include "ops/data/start_guests.h"

@@ -1,6 +1,6 @@
 #include "ops/data/data_loss.h"
 
-#include "ops/core/findings.h"
+#include "ops/advice/refusals.h"
 #include "ops/core/operation.h"
 
 namespace cctl::ops {

@@ -4,10 +4,10 @@
 #include <vector>
 
 #include "model/core/data_path.h"
+#include "ops/advice/refusals.h"
 #include "ops/artifacts/host_check.h"
 #include "ops/artifacts/release_source.h"
 #include "ops/artifacts/stage.h"
-#include "ops/core/findings.h"
 #include "ops/core/render_context.h"
 #include "ops/data/guests.h"
 #include "ops/engine/deployed.h"

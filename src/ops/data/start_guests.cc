@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "ops/core/findings.h"
+#include "ops/advice/refusals.h"
 #include "ops/core/probe.h"
 #include "ops/data/guests.h"
 #include "ops/engine/reconcile.h"

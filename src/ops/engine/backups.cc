@@ -2,7 +2,7 @@
 
 #include "base/text.h"
 #include "model/render/repository.h"
-#include "ops/core/findings.h"
+#include "ops/advice/refusals.h"
 #include "ops/core/probe.h"
 #include "ops/engine/backup_origin.h"
 #include "ops/engine/data_copy.h"

@@ -1,11 +1,11 @@
 #include "ops/engine/dependants.h"
 
 #include "model/config/dependency_graph.h"
+#include "ops/advice/remedies.h"
 #include "ops/core/name_push.h"
 #include "ops/core/operation.h"
 #include "ops/engine/deployed.h"
 #include "ops/engine/transaction.h"
-#include "ops/plan/remedies.h"
 
 namespace cctl::ops {
 namespace {

@@ -4,11 +4,11 @@
 
 #include "base/digest.h"
 #include "model/core/output_mask.h"
+#include "ops/advice/remedies.h"
 #include "ops/core/secret_values.h"
 #include "ops/engine/dump_wait.h"
 #include "ops/engine/replica_set.h"
 #include "ops/plan/desired_edits.h"
-#include "ops/plan/remedies.h"
 #include "ops/state/open_change.h"
 #include "registry/register_snapshot.h"
 

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "ops/core/findings.h"
+#include "ops/advice/refusals.h"
 #include "ops/core/render.h"
 #include "ops/data/data_loss.h"
 #include "ops/engine/data_copy.h"

@@ -5,6 +5,7 @@
 
 #include "base/append.h"
 #include "model/core/primary.h"
+#include "ops/advice/remedies.h"
 #include "ops/core/checkout.h"
 #include "ops/core/difference.h"
 #include "ops/core/observe.h"
@@ -14,7 +15,6 @@
 #include "ops/engine/replica_set.h"
 #include "ops/plan/degraded_warning.h"
 #include "ops/plan/ownership.h"
-#include "ops/plan/remedies.h"
 #include "ops/plan/targets.h"
 #include "ops/plan/work_in_progress.h"
 

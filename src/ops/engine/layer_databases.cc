@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "model/core/host_paths.h"
-#include "ops/core/findings.h"
+#include "ops/advice/refusals.h"
 #include "ops/engine/data_copy.h"
 #include "ops/engine/first_volumes.h"
 #include "ops/plan/downtime.h"

@@ -4,6 +4,7 @@
 
 #include "base/append.h"
 #include "base/digest.h"
+#include "ops/advice/remedies.h"
 #include "ops/core/host_settings.h"
 #include "ops/core/observe.h"
 #include "ops/engine/deployed.h"
@@ -12,7 +13,6 @@
 #include "ops/engine/renewals.h"
 #include "ops/engine/view_checks.h"
 #include "ops/ingress/deployed_routes.h"
-#include "ops/plan/remedies.h"
 
 namespace cctl::ops {
 namespace {

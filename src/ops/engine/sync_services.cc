@@ -3,12 +3,12 @@
 #include <algorithm>
 
 #include "base/append.h"
+#include "ops/advice/remedies.h"
 #include "ops/core/contacts.h"
 #include "ops/core/observe.h"
 #include "ops/core/operation.h"
 #include "ops/engine/dependants.h"
 #include "ops/engine/deployed.h"
-#include "ops/plan/remedies.h"
 #include "ops/state/supervision.h"
 
 namespace cctl::ops {

@@ -4,8 +4,8 @@
 #include <nlohmann/json.hpp>
 #include <set>
 
+#include "ops/advice/remedies_fixed.h"
 #include "ops/ingress/ingress_rules.h"
-#include "ops/plan/remedies_fixed.h"
 
 namespace cctl::ops {
 namespace {

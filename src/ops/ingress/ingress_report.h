@@ -8,7 +8,7 @@
 
 #include "base/clock.h"
 #include "base/json.h"
-#include "ops/core/next_step.h"
+#include "ops/advice/next_step.h"
 #include "protocol/traffic.h"
 
 namespace cctl::ops {

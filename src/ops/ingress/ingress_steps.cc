@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "ops/advice/remedies.h"
 #include "ops/core/operation.h"
 #include "ops/ingress/certificate_orders.h"
 #include "ops/ingress/deployed_routes.h"
@@ -10,7 +11,6 @@
 #include "ops/ingress/ingress_table.h"
 #include "ops/ingress/passing_routes.h"
 #include "ops/ingress/route_texts.h"
-#include "ops/plan/remedies.h"
 #include "ops/state/supervision.h"
 
 namespace cctl::ops {

@@ -3,10 +3,10 @@
 #include <algorithm>
 
 #include "model/config/master_service.h"
+#include "ops/advice/remedies.h"
 #include "ops/core/lost_instances.h"
 #include "ops/plan/dependent_plan.h"
 #include "ops/plan/recovery.h"
-#include "ops/plan/remedies.h"
 #include "ops/plan/targets.h"
 
 namespace cctl::ops {

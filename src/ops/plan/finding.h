@@ -3,7 +3,7 @@
 
 #include "base/result.h"
 #include "model/config/inventory.h"
-#include "ops/core/next_step.h"
+#include "ops/advice/next_step.h"
 
 namespace cctl::ops {
 

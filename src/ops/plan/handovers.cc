@@ -3,9 +3,9 @@
 #include <algorithm>
 
 #include "model/core/lasting_paths.h"
-#include "ops/core/findings.h"
+#include "ops/advice/refusals.h"
+#include "ops/advice/remedies.h"
 #include "ops/plan/ownership.h"
-#include "ops/plan/remedies.h"
 
 namespace cctl::ops {
 namespace {

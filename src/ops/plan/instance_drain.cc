@@ -4,8 +4,8 @@
 
 #include "model/core/node_set.h"
 #include "model/core/primary.h"
+#include "ops/advice/remedies.h"
 #include "ops/plan/availability.h"
-#include "ops/plan/remedies.h"
 
 namespace cctl::ops {
 

@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
+#include "ops/advice/remedies.h"
 #include "ops/plan/downtime.h"
-#include "ops/plan/remedies.h"
 
 namespace cctl::ops {
 namespace {

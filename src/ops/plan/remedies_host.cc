@@ -3,8 +3,8 @@
 #include <fmt/ranges.h>
 
 #include "model/config/master_service.h"
+#include "ops/advice/remedies_fixed.h"
 #include "ops/plan/core_dump_command.h"
-#include "ops/plan/remedies_fixed.h"
 #include "protocol/boot_hook.h"
 
 namespace cctl::ops {

@@ -4,7 +4,7 @@
 #include "model/core/sqlite_dump.h"
 #include "model/render/member_uses.h"
 #include "model/render/render.h"
-#include "ops/plan/remedies.h"
+#include "ops/advice/remedies.h"
 #include "ops/plan/storage_warnings.h"
 
 namespace cctl::ops {

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "ops/plan/remedies.h"
+#include "ops/advice/remedies.h"
 
 namespace cctl::ops {
 namespace {

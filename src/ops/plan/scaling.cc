@@ -5,9 +5,9 @@
 #include "model/config/limits.h"
 #include "model/core/node_set.h"
 #include "model/render/render.h"
+#include "ops/advice/remedies.h"
 #include "ops/plan/availability.h"
 #include "ops/plan/ownership.h"
-#include "ops/plan/remedies.h"
 #include "ops/plan/serving.h"
 
 namespace cctl::ops {

@@ -4,7 +4,7 @@
 #include <optional>
 #include <string>
 
-#include "ops/core/next_step.h"
+#include "ops/advice/next_step.h"
 #include "ops/core/snapshot.h"
 
 namespace cctl::ops {

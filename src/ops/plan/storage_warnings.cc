@@ -4,7 +4,7 @@
 
 #include "model/core/lasting_paths.h"
 #include "model/render/render.h"
-#include "ops/plan/remedies.h"
+#include "ops/advice/remedies.h"
 
 namespace cctl::ops {
 namespace {

@@ -1,7 +1,7 @@
 #include "ops/queries/outages.h"
 
+#include "ops/advice/remedies.h"
 #include "ops/core/lost_instances.h"
-#include "ops/plan/remedies.h"
 
 namespace cctl::ops {
 

@@ -14,7 +14,7 @@
 #include <vector>
 
 #include "model/config/inventory.h"
-#include "ops/core/next_step.h"
+#include "ops/advice/next_step.h"
 #include "ops/ingress/ingress_report.h"
 #include "ops/plan/differences.h"
 #include "ops/state/records.h"

@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "ops/plan/remedies.h"
+#include "ops/advice/remedies.h"
 #include "serve/core/cluster_summary.h"
 #include "serve/core/problem_kind.h"
 

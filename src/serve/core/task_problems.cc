@@ -1,6 +1,6 @@
 #include "serve/core/task_problems.h"
 
-#include "ops/plan/remedies.h"
+#include "ops/advice/remedies.h"
 #include "ops/state/task_run.h"
 
 namespace cctl::serve {

@@ -2,7 +2,7 @@
 
 #include <doctest/doctest.h>
 
-#include "ops/plan/remedies.h"
+#include "ops/advice/remedies.h"
 #include "ops/plan/remedies_host.h"
 #include "unit/model/inventory_fixture.h"
 

@@ -1,8 +1,8 @@
 #include <doctest/doctest.h>
 
 #include <nlohmann/json.hpp>
+#include "ops/advice/remedies.h"
 #include "ops/commands/prune.h"
-#include "ops/plan/remedies.h"
 #include "sim/ops/scenarios.h"
 
 namespace cctl::opsim {

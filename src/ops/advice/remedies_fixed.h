@@ -3,7 +3,7 @@
 
 #include <string_view>
 
-#include "ops/core/next_step.h"
+#include "ops/advice/next_step.h"
 
 namespace cctl::ops {
 

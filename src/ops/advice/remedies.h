@@ -3,9 +3,9 @@
 // the state of a service; remedies_fixed.h and remedies_host.h have the others.
 #pragma once
 
-#include "ops/core/next_step.h"
+#include "ops/advice/next_step.h"
+#include "ops/advice/remedies_fixed.h"
 #include "ops/core/snapshot.h"
-#include "ops/plan/remedies_fixed.h"
 
 namespace cctl::ops {
 

@@ -1,4 +1,4 @@
-#include "ops/plan/remedies.h"
+#include "ops/advice/remedies.h"
 
 #include <algorithm>
 #include <cctype>

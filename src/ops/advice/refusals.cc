@@ -1,4 +1,4 @@
-#include "ops/core/findings.h"
+#include "ops/advice/refusals.h"
 
 namespace cctl::ops {
 

@@ -1,4 +1,4 @@
-#include "ops/plan/remedies_fixed.h"
+#include "ops/advice/remedies_fixed.h"
 
 #include <fmt/format.h>
 
