@@ -5,7 +5,7 @@
 
 #include "cli/format/report.h"
 #include "ops/plan/differences.h"
-#include "ops/plan/serving.h"
+#include "ops/serving/serving.h"
 #include "ops/state/task_run.h"
 
 namespace cctl::cli {

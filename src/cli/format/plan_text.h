@@ -7,7 +7,7 @@
 #include "cli/terminal/terminal.h"
 #include "model/plan/planned_change.h"
 #include "ops/plan/dependent_plan.h"
-#include "ops/plan/downtime.h"
+#include "ops/serving/downtime.h"
 
 namespace cctl::cli {
 

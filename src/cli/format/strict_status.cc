@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "cli/exit_codes.h"
-#include "ops/plan/serving.h"
+#include "ops/serving/serving.h"
 
 namespace cctl::cli {
 namespace {

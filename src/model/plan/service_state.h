@@ -9,7 +9,7 @@
 namespace cctl {
 
 struct ServiceState {
-  std::set<InstanceId> serving{};  // see ops/plan/serving.h
+  std::set<InstanceId> serving{};  // see ops/serving/serving.h
   std::set<InstanceId> lapsed{};   // have failed their latest repeated readiness check
   // Are failing, or have not outlasted the watch of a first batch since their last crash.
   std::set<InstanceId> crashing{};

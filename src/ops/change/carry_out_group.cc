@@ -26,11 +26,11 @@
 #include "ops/engine/deploy_hooks.h"
 #include "ops/engine/intents.h"
 #include "ops/engine/one_off.h"
-#include "ops/engine/peers.h"
 #include "ops/engine/reconcile.h"
 #include "ops/ingress/ingress_steps.h"
 #include "ops/masters/checkout_push.h"
 #include "ops/plan/rollback_targets.h"
+#include "ops/serving_checks/peers.h"
 
 namespace cctl::ops {
 namespace {

@@ -23,10 +23,10 @@
 #include "ops/engine/data_copy.h"
 #include "ops/engine/data_presence.h"
 #include "ops/engine/intents.h"
-#include "ops/engine/peers.h"
 #include "ops/engine/predictions.h"
 #include "ops/ingress/ingress_checks.h"
 #include "ops/queries/past_clients.h"
+#include "ops/serving_checks/peers.h"
 #include "ops/state/read_sets.h"
 
 namespace cctl::ops {

@@ -7,9 +7,9 @@
 #include "ops/core/checkout.h"
 #include "ops/core/value_keepers.h"
 #include "ops/engine/port_holders.h"
-#include "ops/engine/view_checks.h"
 #include "ops/ingress/ingress_record.h"
 #include "ops/plan/handovers.h"
+#include "ops/serving_checks/view_checks.h"
 #include "ops/state/hook_record.h"
 #include "ops/state/lock.h"
 

@@ -15,12 +15,12 @@
 #include "ops/core/render_context.h"
 #include "ops/engine/backups.h"
 #include "ops/engine/deployed.h"
-#include "ops/engine/replica_set.h"
 #include "ops/masters/inventory_commit.h"
 #include "ops/plan/recovery.h"
 #include "ops/plan/restore_plan.h"
 #include "ops/plan/rollback_targets.h"
 #include "ops/plan/targets.h"
+#include "ops/serving_checks/replica_set.h"
 #include "ops/state/open_change.h"
 
 namespace cctl::ops {

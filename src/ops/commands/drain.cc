@@ -11,7 +11,7 @@
 #include "ops/engine/deployed.h"
 #include "ops/engine/effects.h"
 #include "ops/engine/intents.h"
-#include "ops/engine/peers.h"
+#include "ops/serving_checks/peers.h"
 
 namespace cctl::ops {
 namespace {

@@ -12,8 +12,8 @@
 #include "ops/core/stopped_links.h"
 #include "ops/engine/deployed.h"
 #include "ops/engine/intents.h"
-#include "ops/engine/peers.h"
 #include "ops/engine/scheduler.h"
+#include "ops/serving_checks/peers.h"
 
 namespace cctl::ops {
 namespace {

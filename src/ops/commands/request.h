@@ -4,7 +4,7 @@
 #include "base/append.h"
 #include "ops/core/operation.h"
 #include "ops/plan/dependent_plan.h"
-#include "ops/plan/downtime.h"
+#include "ops/serving/downtime.h"
 
 namespace cctl::ops {
 

@@ -7,8 +7,8 @@
 #include "ops/core/render_context.h"
 #include "ops/engine/backup_origin.h"
 #include "ops/engine/backups.h"
-#include "ops/engine/replica_set.h"
 #include "ops/plan/desired_edits.h"
+#include "ops/serving_checks/replica_set.h"
 
 namespace cctl::ops {
 namespace {

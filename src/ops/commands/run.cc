@@ -13,8 +13,8 @@
 #include "ops/engine/change.h"
 #include "ops/engine/data_presence.h"
 #include "ops/engine/deployed.h"
-#include "ops/engine/replica_set.h"
 #include "ops/plan/targets.h"
+#include "ops/serving_checks/replica_set.h"
 
 namespace cctl::ops {
 namespace {

@@ -6,8 +6,8 @@
 #include "ops/core/probe.h"
 #include "ops/engine/backup_origin.h"
 #include "ops/engine/data_copy.h"
-#include "ops/engine/replica_set.h"
 #include "ops/plan/ownership.h"
+#include "ops/serving_checks/replica_set.h"
 #include "protocol/features.h"
 
 namespace cctl::ops {

@@ -7,8 +7,8 @@
 #include "ops/advice/remedies.h"
 #include "ops/core/secret_values.h"
 #include "ops/engine/dump_wait.h"
-#include "ops/engine/replica_set.h"
 #include "ops/plan/desired_edits.h"
+#include "ops/serving_checks/replica_set.h"
 #include "ops/state/open_change.h"
 #include "registry/register_snapshot.h"
 

@@ -5,7 +5,7 @@
 
 #include "model/plan/plan.h"
 #include "ops/core/operation.h"
-#include "ops/plan/drain_time.h"
+#include "ops/serving/drain_time.h"
 
 namespace cctl::ops {
 

@@ -5,12 +5,12 @@
 #include "base/append.h"
 #include "model/core/node_set.h"
 #include "ops/engine/answer_watch.h"
-#include "ops/engine/lapses.h"
-#include "ops/engine/peers.h"
-#include "ops/engine/replica_set.h"
 #include "ops/engine/steps.h"
-#include "ops/plan/joint_turn.h"
 #include "ops/plan/undo_order.h"
+#include "ops/serving/joint_turn.h"
+#include "ops/serving_checks/lapses.h"
+#include "ops/serving_checks/peers.h"
+#include "ops/serving_checks/replica_set.h"
 
 namespace cctl::ops {
 namespace {

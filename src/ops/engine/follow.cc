@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "ops/engine/executor.h"
-#include "ops/plan/members.h"
+#include "ops/serving/replica_members.h"
 
 namespace cctl::ops {
 namespace {

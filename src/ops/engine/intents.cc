@@ -12,11 +12,11 @@
 #include "ops/core/value_keepers.h"
 #include "ops/engine/deploy_hooks.h"
 #include "ops/engine/executor.h"
-#include "ops/engine/replica_set.h"
 #include "ops/plan/degraded_warning.h"
 #include "ops/plan/ownership.h"
 #include "ops/plan/targets.h"
 #include "ops/plan/work_in_progress.h"
+#include "ops/serving_checks/replica_set.h"
 
 namespace cctl::ops {
 namespace {

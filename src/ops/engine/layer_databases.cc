@@ -6,8 +6,8 @@
 #include "ops/advice/refusals.h"
 #include "ops/engine/data_copy.h"
 #include "ops/engine/first_volumes.h"
-#include "ops/plan/downtime.h"
 #include "ops/plan/storage_warnings.h"
+#include "ops/serving/downtime.h"
 
 namespace cctl::ops {
 namespace {

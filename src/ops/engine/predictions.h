@@ -2,8 +2,8 @@
 #pragma once
 
 #include "ops/plan/dependent_plan.h"
-#include "ops/plan/downtime.h"
 #include "ops/plan/intent.h"
+#include "ops/serving/downtime.h"
 
 namespace cctl::ops {
 

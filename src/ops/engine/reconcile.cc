@@ -11,8 +11,8 @@
 #include "ops/engine/executor.h"
 #include "ops/engine/follow.h"
 #include "ops/engine/renewals.h"
-#include "ops/engine/view_checks.h"
 #include "ops/ingress/deployed_routes.h"
+#include "ops/serving_checks/view_checks.h"
 
 namespace cctl::ops {
 namespace {

@@ -9,7 +9,7 @@
 #include "ops/engine/dependants.h"
 #include "ops/engine/drain_connections.h"
 #include "ops/engine/steps.h"
-#include "ops/engine/view_checks.h"
+#include "ops/serving_checks/view_checks.h"
 #include "ops/state/data_owners.h"
 
 namespace cctl::ops {

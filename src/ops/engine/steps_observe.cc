@@ -4,10 +4,10 @@
 #include "base/text.h"
 #include "ops/core/probe.h"
 #include "ops/core/snapshot.h"
-#include "ops/engine/peers.h"
-#include "ops/engine/reload_checks.h"
 #include "ops/engine/steps.h"
 #include "ops/plan/endpoint_health.h"
+#include "ops/serving_checks/peers.h"
+#include "ops/serving_checks/reload_checks.h"
 #include "ops/state/supervision.h"
 
 namespace cctl::ops {

@@ -4,8 +4,8 @@
 #include "ops/core/probe.h"
 #include "ops/engine/data_copy.h"
 #include "ops/engine/job_runs.h"
-#include "ops/engine/reload_checks.h"
 #include "ops/engine/steps.h"
+#include "ops/serving_checks/reload_checks.h"
 
 namespace cctl::ops {
 namespace {

@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "model/core/node_set.h"
-#include "ops/plan/availability.h"
+#include "ops/serving/availability.h"
 
 namespace cctl::ops {
 namespace {

@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "ops/advice/remedies.h"
-#include "ops/plan/serving.h"
+#include "ops/serving/serving.h"
 
 namespace cctl::ops {
 namespace {

@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
-#include "ops/plan/status_behind.h"
-#include "ops/plan/withdrawals.h"
+#include "ops/serving/status_behind.h"
+#include "ops/serving/withdrawals.h"
 
 namespace cctl::ops {
 namespace {

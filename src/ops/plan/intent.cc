@@ -3,10 +3,10 @@
 #include <algorithm>
 
 #include "model/config/unset_keys.h"
-#include "ops/plan/availability.h"
 #include "ops/plan/differences.h"
 #include "ops/plan/handovers.h"
-#include "ops/plan/instance_drain.h"
+#include "ops/serving/availability.h"
+#include "ops/serving/instance_drain.h"
 
 namespace cctl::ops {
 namespace {

@@ -3,8 +3,8 @@
 
 #include "ops/core/render.h"
 #include "ops/core/snapshot.h"
-#include "ops/plan/members.h"
 #include "ops/plan/progress.h"
+#include "ops/serving/replica_members.h"
 
 namespace cctl::ops {
 

@@ -6,9 +6,9 @@
 #include "model/core/node_set.h"
 #include "model/render/render.h"
 #include "ops/advice/remedies.h"
-#include "ops/plan/availability.h"
 #include "ops/plan/ownership.h"
-#include "ops/plan/serving.h"
+#include "ops/serving/availability.h"
+#include "ops/serving/serving.h"
 
 namespace cctl::ops {
 namespace {

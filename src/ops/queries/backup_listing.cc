@@ -6,8 +6,8 @@
 #include "ops/engine/backup_origin.h"
 #include "ops/engine/backups.h"
 #include "ops/engine/deployed.h"
-#include "ops/plan/members.h"
 #include "ops/plan/targets.h"
+#include "ops/serving/replica_members.h"
 
 namespace cctl::ops {
 namespace {

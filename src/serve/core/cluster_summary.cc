@@ -4,8 +4,8 @@
 #include <span>
 #include <tuple>
 
-#include "ops/plan/serving.h"
 #include "ops/queries/status_feed.h"
+#include "ops/serving/serving.h"
 #include "serve/core/replica_sets.h"
 
 namespace cctl::serve {

@@ -46,7 +46,7 @@ struct InstanceRow {
   std::string_view host;
   const protocol::InstanceStatus* status = nullptr;  // null: it is placed, but not reported
   Condition condition = Condition::kMissing;
-  bool serves = false;  // see ops/plan/serving.h
+  bool serves = false;  // see ops/serving/serving.h
 
   // Its shim restarts it again and again, and it has not been stable since.
   bool keepsCrashing(WallTime now) const;

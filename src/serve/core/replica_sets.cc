@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "model/config/master_service.h"
-#include "ops/plan/members.h"
+#include "ops/serving/replica_members.h"
 
 namespace cctl::serve {
 namespace {

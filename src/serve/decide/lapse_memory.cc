@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "ops/plan/withdrawals.h"
+#include "ops/serving/withdrawals.h"
 
 namespace cctl::serve {
 

@@ -1,4 +1,4 @@
-// Remembers a service's lapses, for the rules of ops/plan/withdrawals.h. It has no clock.
+// Remembers a service's lapses, for the rules of ops/serving/withdrawals.h. It has no clock.
 #pragma once
 
 #include <map>

@@ -4,7 +4,7 @@
 
 #include "base/digest.h"
 #include "ops/engine/dependants.h"
-#include "ops/plan/withdrawals.h"
+#include "ops/serving/withdrawals.h"
 
 namespace cctl::serve {
 namespace {

@@ -3,7 +3,7 @@
 // Replicas that leak alike reach the threshold together, so they take turns:
 //
 // 1. The instance reports that its restart is due, and goes on serving.
-// 2. The leader withdraws one such instance at a time (ops/plan/withdrawals.h).
+// 2. The leader withdraws one such instance at a time (ops/serving/withdrawals.h).
 // 3. The instance takes that as its turn, lets its clients leave, and restarts.
 //
 // It does not wait if it has no peers, if no master gives turns, or if memory is about to run out.

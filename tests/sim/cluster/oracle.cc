@@ -1,7 +1,7 @@
 #include "sim/cluster/oracle.h"
 
 #include "model/config/spec.h"
-#include "ops/plan/serving.h"
+#include "ops/serving/serving.h"
 #include "serve/core/problems.h"
 
 namespace cctl::opsim {

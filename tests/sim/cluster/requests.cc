@@ -1,6 +1,6 @@
 #include "sim/cluster/requests.h"
 
-#include "ops/plan/serving.h"
+#include "ops/serving/serving.h"
 
 namespace cctl::opsim {
 namespace {

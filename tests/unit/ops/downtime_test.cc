@@ -1,6 +1,6 @@
 #include <doctest/doctest.h>
 
-#include "ops/plan/availability.h"
+#include "ops/serving/availability.h"
 
 namespace cctl::ops {
 namespace {

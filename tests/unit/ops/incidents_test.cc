@@ -2,7 +2,7 @@
 // incidents` inject the faults; these cases pin what lasts, what is refused, and the advice.
 #include <doctest/doctest.h>
 
-#include "ops/plan/serving.h"
+#include "ops/serving/serving.h"
 #include "protocol/features.h"
 #include "sim/ops/invariants.h"
 #include "sim/ops/scenarios.h"

@@ -8,7 +8,7 @@
 #pragma once
 
 #include "ops/plan/progress.h"
-#include "ops/plan/serving.h"
+#include "ops/serving/serving.h"
 
 namespace cctl::ops {
 

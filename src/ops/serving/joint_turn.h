@@ -5,7 +5,7 @@
 // to a member with the same setting. So all of them stop, and then start together.
 #pragma once
 
-#include "ops/plan/members.h"
+#include "ops/serving/replica_members.h"
 
 namespace cctl::ops {
 

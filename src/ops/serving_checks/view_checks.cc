@@ -1,10 +1,10 @@
-#include "ops/engine/view_checks.h"
+#include "ops/serving_checks/view_checks.h"
 
 #include "model/core/node_set.h"
 #include "ops/core/contacts.h"
 #include "ops/core/host_settings.h"
 #include "ops/core/operation.h"
-#include "ops/engine/stranded_clients.h"
+#include "ops/serving_checks/stranded_clients.h"
 
 namespace cctl::ops {
 

@@ -1,9 +1,9 @@
-#include "ops/plan/members.h"
+#include "ops/serving/replica_members.h"
 
 #include <algorithm>
 
 #include "ops/advice/remedies.h"
-#include "ops/plan/downtime.h"
+#include "ops/serving/downtime.h"
 
 namespace cctl::ops {
 namespace {

@@ -1,10 +1,10 @@
-#include "ops/engine/lapses.h"
+#include "ops/serving_checks/lapses.h"
 
 #include <algorithm>
 
 #include "model/core/node_set.h"
-#include "ops/engine/peers.h"
-#include "ops/plan/lapse_verdict.h"
+#include "ops/serving_checks/lapse_verdict.h"
+#include "ops/serving_checks/peers.h"
 
 namespace cctl::ops {
 namespace {

@@ -1,10 +1,10 @@
-// Asks the hosts whether a service can spare instances now. ops/plan/availability.h has the rules.
+// Asks the hosts whether a service can spare instances now. ops/serving/availability.h has the rules.
 // An instance whose host does not answer counts as serving if another host can connect to it.
 #pragma once
 
 #include "ops/engine/execution.h"
-#include "ops/plan/availability.h"
 #include "ops/plan/intent.h"
+#include "ops/serving/availability.h"
 
 namespace cctl::ops {
 

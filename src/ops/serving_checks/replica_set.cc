@@ -1,10 +1,10 @@
-#include "ops/engine/replica_set.h"
+#include "ops/serving_checks/replica_set.h"
 
 #include <algorithm>
 
 #include "base/append.h"
 #include "ops/core/observe.h"
-#include "ops/plan/joint_turn.h"
+#include "ops/serving/joint_turn.h"
 #include "protocol/backups.h"
 
 namespace cctl::ops {

@@ -1,4 +1,4 @@
-#include "ops/plan/availability.h"
+#include "ops/serving/availability.h"
 
 #include <algorithm>
 
@@ -6,8 +6,8 @@
 #include "base/text.h"
 #include "model/core/node_set.h"
 #include "model/plan/first_batch.h"
-#include "ops/plan/downtime.h"
 #include "ops/plan/endpoint_health.h"
+#include "ops/serving/downtime.h"
 
 namespace cctl::ops {
 namespace {

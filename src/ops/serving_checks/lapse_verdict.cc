@@ -1,4 +1,4 @@
-#include "ops/plan/lapse_verdict.h"
+#include "ops/serving_checks/lapse_verdict.h"
 
 namespace cctl::ops {
 

@@ -1,4 +1,4 @@
-#include "ops/plan/downtime.h"
+#include "ops/serving/downtime.h"
 
 namespace cctl::ops {
 

@@ -1,4 +1,4 @@
-#include "ops/engine/reload_checks.h"
+#include "ops/serving_checks/reload_checks.h"
 
 #include "ops/core/probe.h"
 #include "protocol/features.h"

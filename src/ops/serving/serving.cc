@@ -1,8 +1,8 @@
-#include "ops/plan/serving.h"
+#include "ops/serving/serving.h"
 
 #include <algorithm>
 
-#include "ops/plan/status_behind.h"
+#include "ops/serving/status_behind.h"
 
 namespace cctl::ops {
 namespace {

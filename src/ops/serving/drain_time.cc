@@ -1,4 +1,4 @@
-#include "ops/plan/drain_time.h"
+#include "ops/serving/drain_time.h"
 
 #include <algorithm>
 

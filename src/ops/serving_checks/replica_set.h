@@ -2,7 +2,7 @@
 #pragma once
 
 #include "ops/engine/execution.h"
-#include "ops/plan/members.h"
+#include "ops/serving/replica_members.h"
 
 namespace cctl::ops {
 

@@ -1,11 +1,11 @@
-#include "ops/plan/instance_drain.h"
+#include "ops/serving/instance_drain.h"
 
 #include <algorithm>
 
 #include "model/core/node_set.h"
 #include "model/core/primary.h"
 #include "ops/advice/remedies.h"
-#include "ops/plan/availability.h"
+#include "ops/serving/availability.h"
 
 namespace cctl::ops {
 

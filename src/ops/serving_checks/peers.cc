@@ -1,4 +1,4 @@
-#include "ops/engine/peers.h"
+#include "ops/serving_checks/peers.h"
 
 #include <algorithm>
 

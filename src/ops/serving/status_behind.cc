@@ -1,4 +1,4 @@
-#include "ops/plan/status_behind.h"
+#include "ops/serving/status_behind.h"
 
 #include <algorithm>
 #include <utility>

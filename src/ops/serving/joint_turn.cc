@@ -1,4 +1,4 @@
-#include "ops/plan/joint_turn.h"
+#include "ops/serving/joint_turn.h"
 
 #include <algorithm>
 

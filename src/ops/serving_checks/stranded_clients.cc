@@ -1,4 +1,4 @@
-#include "ops/engine/stranded_clients.h"
+#include "ops/serving_checks/stranded_clients.h"
 
 #include <algorithm>
 

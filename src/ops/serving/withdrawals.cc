@@ -1,9 +1,9 @@
-#include "ops/plan/withdrawals.h"
+#include "ops/serving/withdrawals.h"
 
 #include <algorithm>
 #include <vector>
 
-#include "ops/plan/serving.h"
+#include "ops/serving/serving.h"
 
 namespace cctl::ops {
 namespace {
