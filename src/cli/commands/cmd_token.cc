@@ -6,8 +6,8 @@
 #include "base/typed_time.h"
 #include "cli/command.h"
 #include "cli/exit_codes.h"
+#include "ops/checkout/job_settings.h"
 #include "ops/masters/bundle_push.h"
-#include "ops/masters/job_settings.h"
 #include "ops/state/api_tokens.h"
 
 namespace cctl::cli {

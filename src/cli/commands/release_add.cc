@@ -14,7 +14,7 @@
 #include "cli/format/report.h"
 #include "http/download.h"
 #include "ops/artifacts/source_commit.h"
-#include "ops/core/git.h"
+#include "ops/checkout/git.h"
 #include "release/needs.h"
 #include "release/unpack.h"
 

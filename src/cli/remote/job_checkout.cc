@@ -3,8 +3,8 @@
 #include <nlohmann/json.hpp>
 
 #include "base/digest.h"
-#include "ops/core/checkout.h"
-#include "ops/masters/job_settings.h"
+#include "ops/checkout/checkout.h"
+#include "ops/checkout/job_settings.h"
 #include "serve/api/authenticator.h"
 
 namespace cctl::cli {

@@ -6,7 +6,7 @@
 #include "base/temp_dir.h"
 #include "cli/commands/release_image.h"
 #include "cli/context.h"
-#include "ops/core/git.h"
+#include "ops/checkout/git.h"
 
 namespace cctl::cli {
 

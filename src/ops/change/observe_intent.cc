@@ -8,16 +8,16 @@
 #include "model/render/variables.h"
 #include "ops/change/observe_placement.h"
 #include "ops/change/rotated_secrets.h"
+#include "ops/checkout/inventory_commit.h"
+#include "ops/checkout/settings_marks.h"
 #include "ops/core/contacts.h"
 #include "ops/core/observe.h"
 #include "ops/core/render_context.h"
 #include "ops/engine/data_copy.h"
 #include "ops/engine/host_sizes.h"
-#include "ops/masters/inventory_commit.h"
 #include "ops/plan/desired_edits.h"
 #include "ops/plan/restore_plan.h"
 #include "ops/plan/scaling.h"
-#include "ops/plan/settings_marks.h"
 #include "ops/plan/targets.h"
 
 namespace cctl::ops {

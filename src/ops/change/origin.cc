@@ -6,10 +6,10 @@
 #include "ops/artifacts/source_commit.h"
 #include "ops/artifacts/specs.h"
 #include "ops/change/other_commit.h"
+#include "ops/checkout/inventory_commit.h"
+#include "ops/checkout/job_settings.h"
+#include "ops/checkout/release_order.h"
 #include "ops/core/observe.h"
-#include "ops/masters/inventory_commit.h"
-#include "ops/masters/job_settings.h"
-#include "ops/plan/release_order.h"
 #include "ops/state/history.h"
 
 namespace cctl::ops {

@@ -5,8 +5,8 @@
 
 #include "model/core/utf8.h"
 #include "ops/artifacts/specs.h"
-#include "ops/core/digest_keys.h"
-#include "ops/plan/settings_marks.h"
+#include "ops/checkout/digest_keys.h"
+#include "ops/checkout/settings_marks.h"
 #include "ops/state/superseded.h"
 
 namespace cctl::ops {

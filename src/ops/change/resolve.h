@@ -3,8 +3,8 @@
 // ops/commands.
 #pragma once
 
-#include "ops/change/job_checkout.h"
 #include "ops/change/resolve_release.h"
+#include "ops/checkout/job_checkout.h"
 
 namespace cctl::ops {
 

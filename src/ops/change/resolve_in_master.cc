@@ -4,8 +4,8 @@
 
 #include "model/config/spec.h"
 #include "ops/artifacts/specs.h"
-#include "ops/masters/inventory_commit.h"
-#include "ops/plan/settings_marks.h"
+#include "ops/checkout/inventory_commit.h"
+#include "ops/checkout/settings_marks.h"
 #include "ops/state/open_change.h"
 
 namespace cctl::ops {

@@ -2,8 +2,8 @@
 // decision, and older than the job that asks for the deploy.
 #pragma once
 
-#include "ops/change/job_checkout.h"
 #include "ops/change/wanted.h"
+#include "ops/checkout/job_checkout.h"
 
 namespace cctl::ops {
 

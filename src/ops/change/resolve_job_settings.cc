@@ -6,7 +6,7 @@
 #include "model/core/utf8.h"
 #include "model/place/placement.h"
 #include "ops/artifacts/privilege.h"
-#include "ops/masters/job_settings.h"
+#include "ops/checkout/job_settings.h"
 
 namespace cctl::ops {
 namespace {

@@ -6,8 +6,8 @@
 // 4. The token could upload code for each process, without anybody's signature.
 #pragma once
 
-#include "ops/change/job_checkout.h"
 #include "ops/change/wanted.h"
+#include "ops/checkout/job_checkout.h"
 
 namespace cctl::ops {
 

@@ -1,9 +1,9 @@
 #include "ops/change/rotated_secrets.h"
 
 #include "model/render/secret_uses.h"
+#include "ops/checkout/checkout.h"
+#include "ops/checkout/digest_keys.h"
 #include "ops/core/as_written.h"
-#include "ops/core/checkout.h"
-#include "ops/core/digest_keys.h"
 #include "ops/core/secret_values.h"
 #include "ops/core/value_keepers.h"
 #include "ops/plan/targets.h"

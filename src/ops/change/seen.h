@@ -4,7 +4,7 @@
 #include "ops/change/other_commit.h"
 #include "ops/change/storage_edits.h"
 #include "ops/change/wanted.h"
-#include "ops/core/checkout.h"
+#include "ops/checkout/checkout.h"
 #include "ops/core/value_keepers.h"
 #include "ops/engine/port_holders.h"
 #include "ops/ingress/ingress_record.h"

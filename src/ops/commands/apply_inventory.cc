@@ -6,10 +6,10 @@
 #include "ops/change/decide.h"
 #include "ops/change/decide_tasks.h"
 #include "ops/change/observe.h"
+#include "ops/checkout/inventory_commit.h"
 #include "ops/commands/plan_snapshot.h"
 #include "ops/core/host_settings.h"
 #include "ops/ingress/ingress_steps.h"
-#include "ops/masters/inventory_commit.h"
 #include "release/release_store.h"
 
 namespace cctl::ops {

@@ -1,7 +1,7 @@
 #include "ops/commands/plan_snapshot.h"
 
 #include "model/place/placement.h"
-#include "ops/core/checkout.h"
+#include "ops/checkout/checkout.h"
 #include "ops/core/contacts.h"
 #include "ops/core/snapshot.h"
 #include "ops/state/read_sets.h"

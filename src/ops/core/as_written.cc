@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <vector>
 
+#include "ops/checkout/settings_marks.h"
 #include "ops/core/value_keepers.h"
-#include "ops/plan/settings_marks.h"
 #include "ops/plan/targets.h"
 
 namespace cctl::ops {

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "ops/core/checkout.h"
+#include "ops/checkout/checkout.h"
 #include "ops/core/contacts.h"
 
 namespace cctl::ops {

@@ -1,7 +1,7 @@
 // Alerts and views on hosts: pushing them, and asking whether proxies are up to date.
 #pragma once
 
-#include "ops/core/checkout.h"
+#include "ops/checkout/checkout.h"
 #include "ops/core/operation.h"
 #include "protocol/host_settings.h"
 

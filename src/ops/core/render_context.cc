@@ -1,8 +1,8 @@
 #include "ops/core/render_context.h"
 
+#include "ops/checkout/inventory_commit.h"
 #include "ops/core/value_keepers.h"
 #include "ops/fleet/fixed_address.h"
-#include "ops/masters/inventory_commit.h"
 #include "ops/plan/handovers.h"
 
 namespace cctl::ops {

@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "model/render/secret_uses.h"
-#include "ops/core/checkout.h"
+#include "ops/checkout/checkout.h"
 #include "ops/core/secret_reader.h"
 #include "ops/state/secret_record.h"
 #include "protocol/stored_secrets.h"

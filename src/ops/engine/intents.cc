@@ -6,7 +6,7 @@
 #include "base/append.h"
 #include "model/core/primary.h"
 #include "ops/advice/remedies.h"
-#include "ops/core/checkout.h"
+#include "ops/checkout/checkout.h"
 #include "ops/core/difference.h"
 #include "ops/core/observe.h"
 #include "ops/core/value_keepers.h"

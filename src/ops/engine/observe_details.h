@@ -1,7 +1,7 @@
 // Adds renderings, staging, routes and host settings to a snapshot. It changes nothing.
 #pragma once
 
-#include "ops/core/checkout.h"
+#include "ops/checkout/checkout.h"
 #include "ops/core/operation.h"
 #include "ops/core/snapshot.h"
 #include "ops/ingress/ingress_record.h"

@@ -4,11 +4,11 @@
 #include <mutex>
 #include <utility>
 
+#include "ops/checkout/inventory_commit.h"
 #include "ops/core/recent_reads.h"
 #include "ops/engine/deployed.h"
 #include "ops/engine/host_sizes.h"
 #include "ops/engine/sync.h"
-#include "ops/masters/inventory_commit.h"
 
 namespace cctl::ops {
 namespace {

@@ -7,7 +7,7 @@
 #include <optional>
 #include <vector>
 
-#include "ops/core/checkout.h"
+#include "ops/checkout/checkout.h"
 #include "ops/engine/transaction.h"
 #include "ops/plan/tasks.h"
 

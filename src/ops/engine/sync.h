@@ -3,7 +3,7 @@
 
 #include <vector>
 
-#include "ops/core/checkout.h"
+#include "ops/checkout/checkout.h"
 #include "ops/engine/sync_services.h"
 #include "ops/engine/transaction.h"
 #include "registry/quorum_registers.h"

@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "base/digest.h"
-#include "ops/core/checkout.h"
+#include "ops/checkout/checkout.h"
 #include "ops/core/name_push.h"
 #include "ops/core/observe.h"
 #include "ops/core/recent_reads.h"

@@ -2,7 +2,7 @@
 #pragma once
 
 #include "model/config/pinned_inputs.h"
-#include "ops/core/checkout.h"
+#include "ops/checkout/checkout.h"
 #include "ops/masters/bundle.h"
 
 namespace cctl::ops {

@@ -3,12 +3,12 @@
 #include <algorithm>
 #include <functional>
 #include "model/config/master_service.h"
+#include "ops/checkout/inventory_commit.h"
 #include "ops/core/command_snapshot.h"
 #include "ops/masters/authorized_keys.h"
 #include "ops/masters/bundle_loading.h"
 #include "ops/masters/bundle_merge.h"
 #include "ops/masters/bundle_push.h"
-#include "ops/masters/inventory_commit.h"
 #include "ops/masters/sign_off_guard.h"
 #include "ops/state/superseded.h"
 

@@ -2,8 +2,8 @@
 // bundle of the installed masters, and authorizes those on new hosts. In a master, it does nothing.
 #pragma once
 
-#include "ops/core/checkout.h"
-#include "ops/masters/job_settings.h"
+#include "ops/checkout/checkout.h"
+#include "ops/checkout/job_settings.h"
 
 namespace cctl::ops {
 

@@ -6,7 +6,7 @@
 #include "model/parse/flatten.h"
 #include "model/parse/load.h"
 #include "ops/artifacts/lost_sign_off.h"
-#include "ops/core/checkout.h"
+#include "ops/checkout/checkout.h"
 #include "release/allowed_signers.h"
 
 namespace cctl::ops {

@@ -4,8 +4,8 @@
 #include <vector>
 
 #include "base/file.h"
-#include "ops/core/checkout.h"
-#include "ops/core/digest_keys.h"
+#include "ops/checkout/checkout.h"
+#include "ops/checkout/digest_keys.h"
 #include "ops/masters/bundle_push.h"
 #include "ops/state/master_record.h"
 #include "ops/state/superseded.h"

@@ -4,7 +4,7 @@
 #include "base/file.h"
 #include "ops/artifacts/admission.h"
 #include "ops/artifacts/upload_cleanup.h"
-#include "ops/masters/job_settings.h"
+#include "ops/checkout/job_settings.h"
 #include "serve/api/remote_command.h"
 #include "serve/api/work_stream.h"
 

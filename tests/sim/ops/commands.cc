@@ -3,6 +3,7 @@
 #include "model/config/spec.h"
 #include "model/core/primary.h"
 #include "ops/artifacts/release_source.h"
+#include "ops/checkout/job_settings.h"
 #include "ops/commands/apply_inventory.h"
 #include "ops/commands/backup.h"
 #include "ops/commands/retire.h"
@@ -11,7 +12,6 @@
 #include "ops/commands/scale.h"
 #include "ops/commands/withdraw.h"
 #include "ops/engine/sync.h"
-#include "ops/masters/job_settings.h"
 #include "sim/ops/world.h"
 
 namespace cctl::opsim {

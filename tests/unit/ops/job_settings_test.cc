@@ -1,5 +1,5 @@
 // Jobs whose token has `--settings`.
-#include "ops/masters/job_settings.h"
+#include "ops/checkout/job_settings.h"
 
 #include <doctest/doctest.h>
 

@@ -4,8 +4,8 @@
 #include <cstdlib>
 
 #include "ops/artifacts/release_commands.h"
-#include "ops/core/digest_keys.h"
-#include "ops/plan/release_order.h"
+#include "ops/checkout/digest_keys.h"
+#include "ops/checkout/release_order.h"
 #include "ops/queries/status_snapshots.h"
 #include "ops/state/lock.h"
 #include "ops/state/lock_queue.h"

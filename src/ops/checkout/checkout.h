@@ -8,8 +8,8 @@
 #include <string>
 
 #include "model/core/secrets.h"
+#include "ops/checkout/unseen_changes.h"
 #include "ops/core/operation.h"
-#include "ops/core/unseen_changes.h"
 
 namespace cctl::ops {
 

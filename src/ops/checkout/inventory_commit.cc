@@ -1,7 +1,7 @@
-#include "ops/masters/inventory_commit.h"
+#include "ops/checkout/inventory_commit.h"
 
 #include "model/config/master_service.h"
-#include "ops/core/git.h"
+#include "ops/checkout/git.h"
 
 namespace cctl::ops {
 namespace {

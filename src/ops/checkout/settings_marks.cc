@@ -1,4 +1,4 @@
-#include "ops/plan/settings_marks.h"
+#include "ops/checkout/settings_marks.h"
 
 #include <algorithm>
 

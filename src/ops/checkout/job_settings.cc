@@ -1,4 +1,4 @@
-#include "ops/masters/job_settings.h"
+#include "ops/checkout/job_settings.h"
 
 #include <nlohmann/json.hpp>
 

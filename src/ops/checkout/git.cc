@@ -1,4 +1,4 @@
-#include "ops/core/git.h"
+#include "ops/checkout/git.h"
 
 #include <algorithm>
 #include <filesystem>

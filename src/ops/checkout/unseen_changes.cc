@@ -1,4 +1,4 @@
-#include "ops/core/unseen_changes.h"
+#include "ops/checkout/unseen_changes.h"
 
 #include <algorithm>
 #include <chrono>
@@ -8,9 +8,9 @@
 
 #include "model/parse/flatten.h"
 #include "model/parse/merge.h"
-#include "ops/core/git.h"
-#include "ops/core/past_inventories.h"
-#include "ops/masters/inventory_commit.h"
+#include "ops/checkout/git.h"
+#include "ops/checkout/inventory_commit.h"
+#include "ops/checkout/past_inventories.h"
 
 namespace cctl::ops {
 namespace {

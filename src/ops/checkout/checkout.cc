@@ -1,4 +1,4 @@
-#include "ops/core/checkout.h"
+#include "ops/checkout/checkout.h"
 
 #include <algorithm>
 #include <filesystem>
@@ -8,9 +8,9 @@
 #include "model/config/spec.h"
 #include "model/render/render.h"
 #include "model/render/secret_uses.h"
-#include "ops/core/digest_keys.h"
-#include "ops/core/git.h"
-#include "ops/masters/inventory_commit.h"
+#include "ops/checkout/digest_keys.h"
+#include "ops/checkout/git.h"
+#include "ops/checkout/inventory_commit.h"
 #include "ops/state/superseded.h"
 #include "ops/state/template_history.h"
 

@@ -6,7 +6,7 @@
 #include <string>
 #include <string_view>
 
-#include "ops/core/digest_keys.h"
+#include "ops/checkout/digest_keys.h"
 #include "ops/state/superseded.h"
 
 namespace cctl::ops {

@@ -1,8 +1,8 @@
-#include "ops/core/past_inventories.h"
+#include "ops/checkout/past_inventories.h"
 
 #include "model/parse/disk_files.h"
 #include "model/parse/load.h"
-#include "ops/core/git.h"
+#include "ops/checkout/git.h"
 
 namespace cctl::ops {
 namespace {

@@ -1,4 +1,4 @@
-#include "ops/core/digest_keys.h"
+#include "ops/checkout/digest_keys.h"
 
 #include <algorithm>
 

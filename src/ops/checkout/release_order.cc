@@ -1,4 +1,4 @@
-#include "ops/plan/release_order.h"
+#include "ops/checkout/release_order.h"
 
 #include <algorithm>
 
