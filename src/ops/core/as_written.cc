@@ -4,8 +4,8 @@
 #include <vector>
 
 #include "ops/checkout/settings_marks.h"
-#include "ops/core/value_keepers.h"
 #include "ops/plan/targets.h"
+#include "ops/secrets/value_keepers.h"
 
 namespace cctl::ops {
 

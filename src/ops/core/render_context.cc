@@ -1,9 +1,9 @@
 #include "ops/core/render_context.h"
 
 #include "ops/checkout/inventory_commit.h"
-#include "ops/core/value_keepers.h"
 #include "ops/fleet/fixed_address.h"
 #include "ops/plan/handovers.h"
+#include "ops/secrets/value_keepers.h"
 
 namespace cctl::ops {
 namespace {

@@ -2,7 +2,7 @@
 #pragma once
 
 #include "ops/core/render.h"
-#include "ops/core/secret_values.h"
+#include "ops/secrets/secret_values.h"
 
 namespace cctl::ops {
 

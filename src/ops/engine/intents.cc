@@ -9,13 +9,13 @@
 #include "ops/checkout/checkout.h"
 #include "ops/core/difference.h"
 #include "ops/core/observe.h"
-#include "ops/core/value_keepers.h"
 #include "ops/engine/deploy_hooks.h"
 #include "ops/engine/executor.h"
 #include "ops/plan/degraded_warning.h"
 #include "ops/plan/ownership.h"
 #include "ops/plan/targets.h"
 #include "ops/plan/work_in_progress.h"
+#include "ops/secrets/value_keepers.h"
 #include "ops/serving_checks/replica_set.h"
 
 namespace cctl::ops {

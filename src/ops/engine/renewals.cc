@@ -7,12 +7,12 @@
 #include "ops/artifacts/release_source.h"
 #include "ops/artifacts/stage.h"
 #include "ops/core/render_context.h"
-#include "ops/core/value_keepers.h"
 #include "ops/engine/data_presence.h"
 #include "ops/engine/deployed.h"
 #include "ops/engine/executor.h"
 #include "ops/engine/intents.h"
 #include "ops/plan/targets.h"
+#include "ops/secrets/value_keepers.h"
 #include "ops/state/secret_record.h"
 #include "protocol/staging.h"
 

@@ -7,9 +7,9 @@
 
 #include "base/base64.h"
 #include "base/text.h"
-#include "ops/core/secret_reader.h"
 #include "ops/fleet/fleet.h"
 #include "ops/fleet/runtime.h"
+#include "ops/secrets/secret_reader.h"
 #include "registry/seal.h"
 #include "transport/ssh_config.h"
 

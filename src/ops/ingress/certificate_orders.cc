@@ -3,10 +3,10 @@
 #include "base/digest.h"
 #include "ops/acme/acme_client.h"
 #include "ops/acme/keys.h"
-#include "ops/core/secret_values.h"
 #include "ops/engine/change.h"
 #include "ops/ingress/deployed_routes.h"
 #include "ops/ingress/ingress_rules.h"
+#include "ops/secrets/secret_values.h"
 #include "transport/ssh_config.h"
 
 namespace cctl::ops {

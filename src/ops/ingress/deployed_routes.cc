@@ -5,11 +5,11 @@
 #include "base/digest.h"
 #include "ops/acme/keys.h"
 #include "ops/artifacts/specs.h"
-#include "ops/core/secret_values.h"
 #include "ops/ingress/ingress_rules.h"
 #include "ops/ingress/ingress_table.h"
 #include "ops/ingress/passing_routes.h"
 #include "ops/ingress/route_texts.h"
+#include "ops/secrets/secret_values.h"
 #include "ops/state/read_sets.h"
 #include "registry/register_snapshot.h"
 

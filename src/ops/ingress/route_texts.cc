@@ -4,10 +4,10 @@
 
 #include "base/digest.h"
 #include "model/core/route_users.h"
-#include "ops/core/secret_values.h"
 #include "ops/ingress/ingress_hosts.h"
 #include "ops/ingress/ingress_rules.h"
 #include "ops/ingress/ingress_table.h"
+#include "ops/secrets/secret_values.h"
 
 namespace cctl::ops {
 namespace {

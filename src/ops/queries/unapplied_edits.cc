@@ -6,7 +6,7 @@
 #include "ops/core/as_written.h"
 #include "ops/core/difference.h"
 #include "ops/core/render_context.h"
-#include "ops/core/secret_reader.h"
+#include "ops/secrets/secret_reader.h"
 
 namespace cctl::ops {
 namespace {

@@ -11,7 +11,7 @@
 #include "model/core/secrets.h"
 #include "model/core/utf8.h"
 #include "model/render/secret_uses.h"
-#include "ops/core/secret_reader.h"
+#include "ops/secrets/secret_reader.h"
 #include "protocol/stored_secrets.h"
 #include "serve/alerts/alert_messages.h"
 #include "transport/ssh_config.h"

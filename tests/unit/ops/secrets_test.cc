@@ -8,9 +8,9 @@
 #include "model/core/output_mask.h"
 #include "ops/core/difference.h"
 #include "ops/core/render.h"
-#include "ops/core/secret_reader.h"
-#include "ops/core/secret_values.h"
 #include "ops/engine/deploy_hooks.h"
+#include "ops/secrets/secret_reader.h"
+#include "ops/secrets/secret_values.h"
 #include "unit/model/inventory_fixture.h"
 #include "unit/ops/memory_registers.h"
 

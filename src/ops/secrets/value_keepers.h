@@ -2,9 +2,9 @@
 // values are staged beside the working ones, and replace them only when the rollout is committed.
 #pragma once
 
-#include "ops/core/kept_values.h"
 #include "ops/core/render.h"
-#include "ops/core/secret_values.h"
+#include "ops/secrets/kept_values.h"
+#include "ops/secrets/secret_values.h"
 #include "ops/state/records.h"
 
 namespace cctl::ops {

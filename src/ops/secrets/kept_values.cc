@@ -1,4 +1,4 @@
-#include "ops/core/kept_values.h"
+#include "ops/secrets/kept_values.h"
 
 #include <algorithm>
 #include <nlohmann/json.hpp>

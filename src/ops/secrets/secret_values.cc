@@ -1,10 +1,10 @@
-#include "ops/core/secret_values.h"
+#include "ops/secrets/secret_values.h"
 
 #include <algorithm>
 
 #include "model/render/secret_uses.h"
 #include "ops/checkout/checkout.h"
-#include "ops/core/secret_reader.h"
+#include "ops/secrets/secret_reader.h"
 #include "ops/state/secret_record.h"
 #include "protocol/stored_secrets.h"
 

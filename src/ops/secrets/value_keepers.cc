@@ -1,4 +1,4 @@
-#include "ops/core/value_keepers.h"
+#include "ops/secrets/value_keepers.h"
 
 #include <algorithm>
 

@@ -1,4 +1,4 @@
-#include "ops/core/secret_reader.h"
+#include "ops/secrets/secret_reader.h"
 
 #include <fcntl.h>
 #include <unistd.h>
