@@ -10,7 +10,7 @@ import re
 MOST_LINES = 600
 EFFECTS = re.compile(r"\b((Allocate|Prepare|Start|Stop|Restart|Reconfigure|Signal|Forget|Fence)Request"
                      r"|updateEndpoints|replaceEndpoints|deleteService)\b")
-MAY_HAVE_EFFECTS = {"ops/engine/effects", "ops/state/records"}  # the latter defines the register writes
+MAY_HAVE_EFFECTS = {"ops/effects/effects", "ops/state/records"}  # the latter defines the register writes
 
 # What the key matches may appear only in the modules that its value matches.
 RESERVED = {
@@ -24,7 +24,7 @@ RESERVED = {
     # All others read an open rollout through ops/state/open_change.
     r"\brolling_back_to\b|(?<!upgrade)(?<!wave)[.>]canary\b|[.>](rolling_to|rolling_by|moving|targets\.open)"
     r"(\[[^]]*\])?( = |\.(clear|reset|erase|emplace|insert)\()": r"ops/state/\w+|ops/plan/desired_edits",
-    r"\bupdateDesired\(": r"ops/(engine/effects|state/records)",
+    r"\bupdateDesired\(": r"ops/(effects/effects|state/records)",
     r"\bDesiredEdit\s*\{|DesiredEdit \w+\s*[={]": r"ops/plan/desired_edits",
 }
 # What the key matches may not appear in the modules that its value matches.
@@ -46,7 +46,7 @@ def problems(source: pathlib.Path) -> list[str]:
         module = name.with_suffix("").as_posix()
         text = path.read_text(encoding="utf-8")
         if (effect := EFFECTS.search(text)) and module not in MAY_HAVE_EFFECTS:
-            found.append(f"src/{name}:1: only ops/engine/effects may use {effect[0]}")
+            found.append(f"src/{name}:1: only ops/effects/effects may use {effect[0]}")
         for pattern, allowed in RESERVED.items():
             if (use := re.search(pattern, text)) and not re.fullmatch(allowed, module):
                 found.append(f"src/{name}:1: only {allowed} may use {use[0]}")

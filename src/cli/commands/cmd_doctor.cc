@@ -15,7 +15,7 @@
 #include "cli/format/report.h"
 #include "cli/terminal/wrap.h"
 #include "model/config/master_service.h"
-#include "ops/core/host_settings.h"
+#include "ops/effects/host_settings.h"
 #include "ops/masters/master_logins.h"
 #include "ops/masters/signer_drift.h"
 #include "ops/plan/remedies_host.h"

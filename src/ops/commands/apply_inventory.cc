@@ -8,7 +8,7 @@
 #include "ops/change/observe.h"
 #include "ops/checkout/inventory_commit.h"
 #include "ops/commands/plan_snapshot.h"
-#include "ops/core/host_settings.h"
+#include "ops/effects/host_settings.h"
 #include "ops/ingress/ingress_steps.h"
 #include "release/release_store.h"
 

@@ -8,8 +8,8 @@
 #include "ops/commands/migrate.h"
 #include "ops/core/observe.h"
 #include "ops/data/start_guests.h"
+#include "ops/effects/effects.h"
 #include "ops/engine/deployed.h"
-#include "ops/engine/effects.h"
 #include "ops/engine/intents.h"
 #include "ops/serving_checks/peers.h"
 

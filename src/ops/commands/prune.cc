@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "ops/engine/effects.h"
+#include "ops/effects/effects.h"
 #include "ops/engine/transaction.h"
 #include "protocol/releases.h"
 #include "release/release_store.h"

@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "ops/artifacts/host_releases.h"
-#include "ops/engine/effects.h"
+#include "ops/effects/effects.h"
 
 namespace cctl::ops {
 

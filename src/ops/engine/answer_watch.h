@@ -2,7 +2,7 @@
 // good or worse. The executor calls it around the steps of each wave.
 #pragma once
 
-#include "ops/engine/execution.h"
+#include "ops/effects/execution.h"
 #include "ops/engine/trial_visits.h"
 #include "ops/plan/answer_verdict.h"
 

@@ -1,7 +1,7 @@
 #include "ops/engine/change.h"
 
 #include "base/digest.h"
-#include "ops/engine/effects.h"
+#include "ops/effects/effects.h"
 #include "ops/state/supervision.h"
 
 namespace cctl::ops {

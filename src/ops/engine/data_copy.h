@@ -2,7 +2,7 @@
 #pragma once
 
 #include "model/place/placement.h"
-#include "ops/engine/effects.h"
+#include "ops/effects/effects.h"
 #include "protocol/data_copy.h"
 
 namespace cctl::ops {

@@ -1,7 +1,7 @@
 // Keeps a stateful instance from starting, or from being copied, without the data that it has had.
 #pragma once
 
-#include "ops/engine/effects.h"
+#include "ops/effects/effects.h"
 
 namespace cctl::ops {
 

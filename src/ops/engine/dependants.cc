@@ -2,8 +2,8 @@
 
 #include "model/config/dependency_graph.h"
 #include "ops/advice/remedies.h"
-#include "ops/core/name_push.h"
 #include "ops/core/operation.h"
+#include "ops/effects/name_push.h"
 #include "ops/engine/deployed.h"
 #include "ops/engine/transaction.h"
 

@@ -1,7 +1,7 @@
 // Carries out plans. Commands and the reconciler both use it.
 #pragma once
 
-#include "ops/engine/execution.h"
+#include "ops/effects/execution.h"
 
 namespace cctl::ops {
 

@@ -2,7 +2,7 @@
 // batches. The reconciler observes, takes the lock, and calls these in order.
 #pragma once
 
-#include "ops/engine/execution.h"
+#include "ops/effects/execution.h"
 #include "ops/plan/dependent_plan.h"
 
 namespace cctl::ops {

@@ -1,7 +1,7 @@
 // Lets the runs of a job finish before the job is stopped, and reports those that did not.
 #pragma once
 
-#include "ops/engine/execution.h"
+#include "ops/effects/execution.h"
 
 namespace cctl::ops {
 

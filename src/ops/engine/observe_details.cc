@@ -5,9 +5,9 @@
 #include <nlohmann/json.hpp>
 #include "base/append.h"
 #include "base/digest.h"
-#include "ops/core/host_settings.h"
 #include "ops/core/observe.h"
 #include "ops/core/probe.h"
+#include "ops/effects/host_settings.h"
 #include "ops/engine/renderings.h"
 #include "ops/engine/renewals.h"
 #include "ops/ingress/deployed_routes.h"

@@ -6,7 +6,7 @@
 #include <string_view>
 
 #include "ops/core/render.h"
-#include "ops/engine/effects.h"
+#include "ops/effects/effects.h"
 #include "ops/engine/run_input.h"
 #include "ops/plan/progress.h"
 #include "protocol/runs.h"

@@ -2,7 +2,7 @@
 // targets on other hosts. All of this needs the service's lock, except findUnstaged().
 #pragma once
 
-#include "ops/engine/effects.h"
+#include "ops/effects/effects.h"
 #include "ops/plan/state_difference.h"
 
 namespace cctl::ops {

@@ -5,8 +5,8 @@
 
 #include "base/append.h"
 #include "model/place/relocation.h"
-#include "ops/core/name_push.h"
 #include "ops/core/probe.h"
+#include "ops/effects/name_push.h"
 #include "ops/engine/deployed.h"
 #include "ops/engine/executor.h"
 #include "ops/engine/occupancy.h"

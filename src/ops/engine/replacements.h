@@ -2,7 +2,7 @@
 #pragma once
 
 #include "model/place/occupancy.h"
-#include "ops/engine/effects.h"
+#include "ops/effects/effects.h"
 #include "ops/plan/differences.h"
 #include "ops/plan/progress.h"
 

@@ -2,7 +2,7 @@
 // returns what it did. Only the executor calls them.
 #pragma once
 
-#include "ops/engine/execution.h"
+#include "ops/effects/execution.h"
 
 namespace cctl::ops {
 

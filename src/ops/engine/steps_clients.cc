@@ -3,9 +3,9 @@
 
 #include "model/core/primary.h"
 #include "ops/core/contacts.h"
-#include "ops/core/host_settings.h"
-#include "ops/core/name_push.h"
 #include "ops/core/probe.h"
+#include "ops/effects/host_settings.h"
+#include "ops/effects/name_push.h"
 #include "ops/engine/dependants.h"
 #include "ops/engine/drain_connections.h"
 #include "ops/engine/steps.h"

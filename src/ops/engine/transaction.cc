@@ -4,9 +4,9 @@
 
 #include "base/digest.h"
 #include "ops/checkout/checkout.h"
-#include "ops/core/name_push.h"
 #include "ops/core/observe.h"
 #include "ops/core/recent_reads.h"
+#include "ops/effects/name_push.h"
 #include "ops/engine/reconcile.h"
 #include "ops/state/read_sets.h"
 

@@ -1,7 +1,7 @@
 // Requests that a rollout itself sends to an instance, as the ingress would for a visitor.
 #pragma once
 
-#include "ops/engine/execution.h"
+#include "ops/effects/execution.h"
 
 namespace cctl::ops {
 

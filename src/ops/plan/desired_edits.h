@@ -1,5 +1,5 @@
 // Every way in which the desired state of a service changes, as pure functions. recordEdit() in
-// engine/effects writes them.
+// effects/effects writes them.
 #pragma once
 
 #include <functional>

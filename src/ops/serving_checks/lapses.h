@@ -1,7 +1,7 @@
 // Follows the lapses of instances that a plan has renewed. ops/serving_checks/lapse_verdict.h has the rules.
 #pragma once
 
-#include "ops/engine/execution.h"
+#include "ops/effects/execution.h"
 
 namespace cctl::ops {
 

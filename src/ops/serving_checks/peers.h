@@ -2,7 +2,7 @@
 // An instance whose host does not answer counts as serving if another host can connect to it.
 #pragma once
 
-#include "ops/engine/execution.h"
+#include "ops/effects/execution.h"
 #include "ops/plan/intent.h"
 #include "ops/serving/availability.h"
 

@@ -1,7 +1,7 @@
 // The checks around a reload. The process stays, so its shim would not test its readiness again.
 #pragma once
 
-#include "ops/engine/execution.h"
+#include "ops/effects/execution.h"
 
 namespace cctl::ops {
 

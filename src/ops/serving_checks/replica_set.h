@@ -1,7 +1,7 @@
 // Asks the members of a replica set for their roles, and waits for them.
 #pragma once
 
-#include "ops/engine/execution.h"
+#include "ops/effects/execution.h"
 #include "ops/serving/replica_members.h"
 
 namespace cctl::ops {

@@ -2,8 +2,8 @@
 
 #include "model/core/node_set.h"
 #include "ops/core/contacts.h"
-#include "ops/core/host_settings.h"
 #include "ops/core/operation.h"
+#include "ops/effects/host_settings.h"
 #include "ops/serving_checks/stranded_clients.h"
 
 namespace cctl::ops {

@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "ops/core/contacts.h"
-#include "ops/core/host_settings.h"
+#include "ops/effects/host_settings.h"
 
 namespace cctl::serve {
 namespace {

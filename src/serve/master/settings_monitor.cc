@@ -1,6 +1,6 @@
 #include "serve/master/settings_monitor.h"
 
-#include "ops/core/host_settings.h"
+#include "ops/effects/host_settings.h"
 #include "ops/engine/sync_services.h"
 
 namespace cctl::serve {

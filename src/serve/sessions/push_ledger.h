@@ -3,7 +3,7 @@
 
 #include <memory>
 
-#include "ops/core/encoded_endpoints.h"
+#include "ops/effects/encoded_endpoints.h"
 
 namespace cctl::serve {
 

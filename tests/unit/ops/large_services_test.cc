@@ -5,7 +5,7 @@
 #include <random>
 
 #include "model/config/limits.h"
-#include "ops/core/encoded_endpoints.h"
+#include "ops/effects/encoded_endpoints.h"
 #include "ops/state/packed_value.h"
 #include "ops/state/records.h"
 #include "registry/write_limits.h"

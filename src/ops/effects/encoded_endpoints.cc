@@ -1,4 +1,4 @@
-#include "ops/core/encoded_endpoints.h"
+#include "ops/effects/encoded_endpoints.h"
 
 #include <limits>
 #include <nlohmann/json.hpp>

@@ -1,10 +1,10 @@
-#include "ops/core/name_push.h"
+#include "ops/effects/name_push.h"
 
 #include <algorithm>
 #include <mutex>
 
-#include "ops/core/encoded_endpoints.h"
 #include "ops/core/probe.h"
+#include "ops/effects/encoded_endpoints.h"
 #include "ops/state/read_sets.h"
 #include "protocol/features.h"
 #include "registry/membership.h"

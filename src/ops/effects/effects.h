@@ -2,8 +2,8 @@
 // that. Every request carries the token of the lease that this was built from.
 #pragma once
 
-#include "ops/core/name_push.h"
 #include "ops/core/operation.h"
+#include "ops/effects/name_push.h"
 #include "ops/plan/desired_edits.h"
 
 namespace cctl::ops {

@@ -1,4 +1,4 @@
-#include "ops/engine/effects.h"
+#include "ops/effects/effects.h"
 
 #include <csignal>
 

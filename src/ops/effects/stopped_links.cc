@@ -1,4 +1,4 @@
-#include "ops/core/stopped_links.h"
+#include "ops/effects/stopped_links.h"
 
 #include <algorithm>
 #include <set>

@@ -3,7 +3,7 @@
 
 #include <functional>
 
-#include "ops/engine/effects.h"
+#include "ops/effects/effects.h"
 #include "ops/plan/progress.h"
 
 namespace cctl::ops {

@@ -1,4 +1,4 @@
-#include "ops/core/host_settings.h"
+#include "ops/effects/host_settings.h"
 
 #include <algorithm>
 
