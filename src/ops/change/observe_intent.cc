@@ -12,13 +12,13 @@
 #include "ops/checkout/settings_marks.h"
 #include "ops/core/contacts.h"
 #include "ops/core/observe.h"
-#include "ops/core/render_context.h"
 #include "ops/engine/data_copy.h"
 #include "ops/engine/host_sizes.h"
 #include "ops/plan/desired_edits.h"
 #include "ops/plan/restore_plan.h"
 #include "ops/plan/scaling.h"
 #include "ops/plan/targets.h"
+#include "ops/rendering/render_context.h"
 
 namespace cctl::ops {
 namespace {

@@ -5,7 +5,7 @@
 #include "model/core/primary.h"
 #include "model/render/links.h"
 #include "ops/core/probe.h"
-#include "ops/engine/deployed.h"
+#include "ops/rendering/deployed.h"
 
 namespace cctl::ops {
 namespace {

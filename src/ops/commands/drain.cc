@@ -9,8 +9,8 @@
 #include "ops/core/observe.h"
 #include "ops/data/start_guests.h"
 #include "ops/effects/effects.h"
-#include "ops/engine/deployed.h"
 #include "ops/engine/intents.h"
+#include "ops/rendering/deployed.h"
 #include "ops/serving_checks/peers.h"
 
 namespace cctl::ops {

@@ -10,9 +10,9 @@
 #include "ops/core/contacts.h"
 #include "ops/effects/host_settings.h"
 #include "ops/effects/stopped_links.h"
-#include "ops/engine/deployed.h"
 #include "ops/engine/intents.h"
 #include "ops/engine/scheduler.h"
+#include "ops/rendering/deployed.h"
 #include "ops/serving_checks/peers.h"
 
 namespace cctl::ops {

@@ -8,13 +8,13 @@
 #include "ops/change/carry_out.h"
 #include "ops/change/decide.h"
 #include "ops/core/observe.h"
-#include "ops/engine/deployed.h"
 #include "ops/engine/host_sizes.h"
 #include "ops/engine/occupancy.h"
 #include "ops/engine/reconcile.h"
 #include "ops/plan/handovers.h"
 #include "ops/plan/scaling.h"
 #include "ops/plan/targets.h"
+#include "ops/rendering/deployed.h"
 #include "protocol/staging.h"
 
 namespace cctl::ops {

@@ -4,10 +4,10 @@
 #include "ops/change/finish.h"
 #include "ops/commands/restore_checks.h"
 #include "ops/commands/restore_source.h"
-#include "ops/core/render_context.h"
 #include "ops/engine/backup_origin.h"
 #include "ops/engine/backups.h"
 #include "ops/plan/desired_edits.h"
+#include "ops/rendering/render_context.h"
 #include "ops/serving_checks/replica_set.h"
 
 namespace cctl::ops {

@@ -1,12 +1,12 @@
 #include "ops/commands/retire.h"
 
-#include "ops/data/guests.h"
 #include "ops/change/finish.h"
 #include "ops/core/observe.h"
-#include "ops/engine/deployed.h"
+#include "ops/data/guests.h"
 #include "ops/engine/intents.h"
 #include "ops/engine/predictions.h"
 #include "ops/ingress/ingress_rules.h"
+#include "ops/rendering/deployed.h"
 #include "ops/state/supervision.h"
 
 namespace cctl::ops {

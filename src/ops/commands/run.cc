@@ -9,11 +9,11 @@
 #include "ops/artifacts/stage.h"
 #include "ops/core/contacts.h"
 #include "ops/core/probe.h"
-#include "ops/core/render_context.h"
 #include "ops/engine/change.h"
 #include "ops/engine/data_presence.h"
-#include "ops/engine/deployed.h"
 #include "ops/plan/targets.h"
+#include "ops/rendering/deployed.h"
+#include "ops/rendering/render_context.h"
 #include "ops/serving_checks/replica_set.h"
 
 namespace cctl::ops {

@@ -10,7 +10,6 @@
 #include "ops/change/finish.h"
 #include "ops/core/contacts.h"
 #include "ops/core/observe.h"
-#include "ops/engine/deployed.h"
 #include "ops/engine/executor.h"
 #include "ops/engine/host_sizes.h"
 #include "ops/engine/predictions.h"
@@ -18,6 +17,7 @@
 #include "ops/plan/ownership.h"
 #include "ops/plan/scaling.h"
 #include "ops/plan/targets.h"
+#include "ops/rendering/deployed.h"
 
 namespace cctl::ops {
 namespace {

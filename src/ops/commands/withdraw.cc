@@ -4,8 +4,8 @@
 #include <deque>
 
 #include "ops/change/finish.h"
-#include "ops/engine/deployed.h"
 #include "ops/engine/executor.h"
+#include "ops/rendering/deployed.h"
 
 namespace cctl::ops {
 namespace {

@@ -1,8 +1,8 @@
 // `start`, `stop` and `restart` with `--without-quorum`.
 #include "ops/commands/lifecycle.h"
 #include "ops/core/probe.h"
-#include "ops/engine/deployed.h"
 #include "ops/engine/executor.h"
+#include "ops/rendering/deployed.h"
 
 namespace cctl::ops {
 namespace {

@@ -7,9 +7,9 @@
 #include "ops/core/observe.h"
 #include "ops/data/guests.h"
 #include "ops/data/start_guests.h"
-#include "ops/engine/deployed.h"
 #include "ops/engine/executor.h"
 #include "ops/engine/intents.h"
+#include "ops/rendering/deployed.h"
 
 namespace cctl::ops {
 namespace {

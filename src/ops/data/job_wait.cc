@@ -8,7 +8,7 @@
 #include "model/config/unset_keys.h"
 #include "ops/core/probe.h"
 #include "ops/data/guests.h"
-#include "ops/engine/deployed.h"
+#include "ops/rendering/deployed.h"
 
 namespace cctl::ops {
 namespace {

@@ -8,11 +8,11 @@
 #include "ops/artifacts/host_check.h"
 #include "ops/artifacts/release_source.h"
 #include "ops/artifacts/stage.h"
-#include "ops/core/render_context.h"
 #include "ops/data/guests.h"
-#include "ops/engine/deployed.h"
 #include "ops/engine/port_holders.h"
 #include "ops/plan/targets.h"
+#include "ops/rendering/deployed.h"
+#include "ops/rendering/render_context.h"
 
 namespace cctl::ops {
 namespace {

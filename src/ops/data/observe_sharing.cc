@@ -7,8 +7,8 @@
 #include "ops/data/guest_plans.h"
 #include "ops/data/guests.h"
 #include "ops/data/observe_guests.h"
-#include "ops/engine/deployed.h"
 #include "ops/plan/storage_warnings.h"
+#include "ops/rendering/deployed.h"
 
 namespace cctl::ops {
 namespace {

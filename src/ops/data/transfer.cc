@@ -9,7 +9,6 @@
 #include "ops/data/data_change.h"
 #include "ops/data/job_wait.h"
 #include "ops/engine/data_copy.h"
-#include "ops/engine/deployed.h"
 #include "ops/engine/executor.h"
 #include "ops/engine/host_sizes.h"
 #include "ops/engine/intents.h"
@@ -18,6 +17,7 @@
 #include "ops/plan/handovers.h"
 #include "ops/plan/storage_warnings.h"
 #include "ops/plan/work_in_progress.h"
+#include "ops/rendering/deployed.h"
 #include "ops/state/data_owners.h"
 
 namespace cctl::ops {

@@ -4,8 +4,8 @@
 #include "ops/advice/remedies.h"
 #include "ops/core/operation.h"
 #include "ops/effects/name_push.h"
-#include "ops/engine/deployed.h"
 #include "ops/engine/transaction.h"
+#include "ops/rendering/deployed.h"
 
 namespace cctl::ops {
 namespace {

@@ -8,11 +8,11 @@
 #include "ops/core/observe.h"
 #include "ops/core/probe.h"
 #include "ops/effects/host_settings.h"
-#include "ops/engine/renderings.h"
 #include "ops/engine/renewals.h"
 #include "ops/ingress/deployed_routes.h"
 #include "ops/ingress/ingress_table.h"
 #include "ops/plan/dependent_plan.h"
+#include "ops/rendering/renderings.h"
 
 namespace cctl::ops {
 namespace {

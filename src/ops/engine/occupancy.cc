@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
-#include "ops/engine/deployed.h"
 #include "ops/plan/host_load.h"
+#include "ops/rendering/deployed.h"
 #include "ops/state/supervision.h"
 
 namespace cctl::ops {

@@ -6,7 +6,7 @@
 #include "model/core/output_mask.h"
 #include "model/core/signals.h"
 #include "ops/core/probe.h"
-#include "ops/engine/container_network.h"
+#include "ops/rendering/container_network.h"
 
 namespace cctl::ops {
 namespace {

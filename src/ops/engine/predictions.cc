@@ -2,9 +2,9 @@
 
 #include <algorithm>
 
-#include "ops/engine/deployed.h"
-#include "ops/engine/renderings.h"
 #include "ops/plan/degraded_warning.h"
+#include "ops/rendering/deployed.h"
+#include "ops/rendering/renderings.h"
 
 namespace cctl::ops {
 namespace {

@@ -7,11 +7,11 @@
 #include "ops/advice/remedies.h"
 #include "ops/core/observe.h"
 #include "ops/effects/host_settings.h"
-#include "ops/engine/deployed.h"
 #include "ops/engine/executor.h"
 #include "ops/engine/follow.h"
 #include "ops/engine/renewals.h"
 #include "ops/ingress/deployed_routes.h"
+#include "ops/rendering/deployed.h"
 #include "ops/serving_checks/view_checks.h"
 
 namespace cctl::ops {

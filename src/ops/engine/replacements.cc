@@ -7,12 +7,12 @@
 #include "model/place/relocation.h"
 #include "ops/core/probe.h"
 #include "ops/effects/name_push.h"
-#include "ops/engine/deployed.h"
 #include "ops/engine/executor.h"
 #include "ops/engine/occupancy.h"
 #include "ops/engine/renewals.h"
 #include "ops/plan/handovers.h"
 #include "ops/plan/targets.h"
+#include "ops/rendering/deployed.h"
 #include "ops/state/supervision.h"
 
 namespace cctl::ops {

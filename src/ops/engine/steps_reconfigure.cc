@@ -1,9 +1,9 @@
 // The step that gives instances the new endpoints of their dependencies.
 #include <csignal>
 
-#include "ops/engine/renderings.h"
 #include "ops/engine/steps.h"
 #include "ops/plan/dependent_plan.h"
+#include "ops/rendering/renderings.h"
 
 namespace cctl::ops {
 namespace {

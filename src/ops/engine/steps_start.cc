@@ -3,15 +3,15 @@
 #include <csignal>
 
 #include "ops/core/observe.h"
-#include "ops/core/render_context.h"
-#include "ops/engine/container_assets.h"
-#include "ops/engine/container_network.h"
 #include "ops/engine/data_presence.h"
 #include "ops/engine/job_runs.h"
 #include "ops/engine/port_watch.h"
 #include "ops/engine/reachability.h"
 #include "ops/engine/steps.h"
 #include "ops/engine/trial_visits.h"
+#include "ops/rendering/container_assets.h"
+#include "ops/rendering/container_network.h"
+#include "ops/rendering/render_context.h"
 #include "ops/serving/serving.h"
 #include "ops/serving_checks/reload_checks.h"
 #include "ops/serving_checks/replica_set.h"

@@ -8,7 +8,7 @@
 #include "ops/core/observe.h"
 #include "ops/core/operation.h"
 #include "ops/engine/dependants.h"
-#include "ops/engine/deployed.h"
+#include "ops/rendering/deployed.h"
 #include "ops/state/supervision.h"
 
 namespace cctl::ops {

@@ -2,11 +2,11 @@
 
 #include "model/render/repository.h"
 #include "ops/core/observe.h"
-#include "ops/core/render_context.h"
 #include "ops/engine/backup_origin.h"
 #include "ops/engine/backups.h"
-#include "ops/engine/deployed.h"
 #include "ops/plan/targets.h"
+#include "ops/rendering/deployed.h"
+#include "ops/rendering/render_context.h"
 #include "ops/serving/replica_members.h"
 
 namespace cctl::ops {

@@ -2,9 +2,9 @@
 
 #include <algorithm>
 #include "ops/core/command_snapshot.h"
-#include "ops/engine/deployed.h"
 #include "ops/ingress/ingress_record.h"
 #include "ops/ingress/route_errors.h"
+#include "ops/rendering/deployed.h"
 #include "ops/state/lock.h"
 #include "ops/state/read_sets.h"
 #include "ops/state/task_run.h"

@@ -3,9 +3,9 @@
 #include <algorithm>
 
 #include "ops/core/proxy_counts.h"
-#include "ops/engine/deployed.h"
 #include "ops/engine/observe_details.h"
 #include "ops/ingress/route_errors.h"
+#include "ops/rendering/deployed.h"
 
 namespace cctl::ops {
 namespace {

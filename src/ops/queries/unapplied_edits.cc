@@ -3,9 +3,9 @@
 #include <algorithm>
 
 #include "model/render/secret_uses.h"
-#include "ops/core/as_written.h"
 #include "ops/core/difference.h"
-#include "ops/core/render_context.h"
+#include "ops/rendering/as_written.h"
+#include "ops/rendering/render_context.h"
 #include "ops/secrets/secret_reader.h"
 
 namespace cctl::ops {

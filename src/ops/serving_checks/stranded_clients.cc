@@ -4,7 +4,7 @@
 
 #include "ops/core/contacts.h"
 #include "ops/core/probe.h"
-#include "ops/engine/deployed.h"
+#include "ops/rendering/deployed.h"
 #include "protocol/watch.h"
 
 namespace cctl::ops {

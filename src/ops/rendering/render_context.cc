@@ -1,4 +1,4 @@
-#include "ops/core/render_context.h"
+#include "ops/rendering/render_context.h"
 
 #include "ops/checkout/inventory_commit.h"
 #include "ops/fleet/fixed_address.h"

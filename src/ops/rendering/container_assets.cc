@@ -1,4 +1,4 @@
-#include "ops/engine/container_assets.h"
+#include "ops/rendering/container_assets.h"
 
 namespace cctl::ops {
 namespace {

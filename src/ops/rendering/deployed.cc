@@ -1,4 +1,4 @@
-#include "ops/engine/deployed.h"
+#include "ops/rendering/deployed.h"
 
 #include "ops/artifacts/specs.h"
 #include "ops/core/command_snapshot.h"

@@ -1,4 +1,4 @@
-#include "ops/core/as_written.h"
+#include "ops/rendering/as_written.h"
 
 #include <algorithm>
 #include <vector>

@@ -1,4 +1,4 @@
-#include "ops/engine/renderings.h"
+#include "ops/rendering/renderings.h"
 
 #include <algorithm>
 

@@ -1,4 +1,4 @@
-#include "ops/engine/container_network.h"
+#include "ops/rendering/container_network.h"
 
 #include "ops/fleet/shim_client.h"
 #include "protocol/containers.h"
