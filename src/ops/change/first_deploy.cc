@@ -4,9 +4,9 @@
 
 #include "model/config/dependency_graph.h"
 #include "ops/change/observe_intent.h"
-#include "ops/core/outside_check.h"
 #include "ops/core/probe.h"
-#include "ops/plan/exposure.h"
+#include "ops/ports/exposure.h"
+#include "ops/ports/outside_check.h"
 #include "release/release_store.h"
 
 namespace cctl::ops {

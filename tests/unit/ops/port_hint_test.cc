@@ -1,4 +1,4 @@
-#include "ops/plan/port_hint.h"
+#include "ops/ports/port_hint.h"
 
 #include <doctest/doctest.h>
 

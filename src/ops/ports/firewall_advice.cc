@@ -1,4 +1,4 @@
-#include "ops/plan/firewall_advice.h"
+#include "ops/ports/firewall_advice.h"
 
 #include <fmt/format.h>
 

@@ -1,10 +1,10 @@
-#include "ops/engine/reachability.h"
+#include "ops/ports/reachability.h"
 
 #include <algorithm>
 
 #include "ops/core/probe.h"
-#include "ops/engine/port_watch.h"
-#include "ops/plan/exposure.h"
+#include "ops/ports/exposure.h"
+#include "ops/ports/port_watch.h"
 #include "protocol/diagnostics.h"
 
 namespace cctl::ops {

@@ -1,4 +1,4 @@
-#include "ops/engine/port_watch.h"
+#include "ops/ports/port_watch.h"
 
 #include "ops/core/probe.h"
 #include "protocol/features.h"

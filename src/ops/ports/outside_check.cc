@@ -1,4 +1,4 @@
-#include "ops/core/outside_check.h"
+#include "ops/ports/outside_check.h"
 
 #include <fmt/ranges.h>
 #include <sys/socket.h>
@@ -7,8 +7,8 @@
 
 #include "model/render/links.h"
 #include "ops/core/operation.h"
-#include "ops/plan/exposure.h"
-#include "ops/plan/firewall_advice.h"
+#include "ops/ports/exposure.h"
+#include "ops/ports/firewall_advice.h"
 #include "transport/shell_quote.h"
 #include "transport/tcp_connect.h"
 

@@ -1,4 +1,4 @@
-#include "ops/plan/exposure.h"
+#include "ops/ports/exposure.h"
 
 #include <arpa/inet.h>
 

@@ -2,7 +2,7 @@
 #pragma once
 
 #include "ops/core/operation.h"
-#include "ops/plan/port_hint.h"
+#include "ops/ports/port_hint.h"
 
 namespace cctl::ops {
 
