@@ -4,9 +4,9 @@
 #include "model/config/spec.h"
 #include "ops/artifacts/release_source.h"
 #include "ops/change/carry_out_group.h"
-#include "ops/data/data_change.h"
-#include "ops/data/start_guests.h"
 #include "ops/engine/reconcile.h"
+#include "ops/guests/data_change.h"
+#include "ops/guests/start_guests.h"
 #include "ops/masters/checkout_push.h"
 #include "ops/state/master_record.h"
 

@@ -12,7 +12,7 @@
 #include "ops/checkout/settings_marks.h"
 #include "ops/core/contacts.h"
 #include "ops/core/observe.h"
-#include "ops/engine/data_copy.h"
+#include "ops/data/data_copy.h"
 #include "ops/engine/host_sizes.h"
 #include "ops/plan/desired_edits.h"
 #include "ops/plan/restore_plan.h"

@@ -1,7 +1,7 @@
 #include "ops/change/placement_risks.h"
 
 #include "ops/core/probe.h"
-#include "ops/plan/storage_warnings.h"
+#include "ops/data/storage_warnings.h"
 #include "protocol/diagnostics.h"
 
 namespace cctl::ops {

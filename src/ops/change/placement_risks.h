@@ -1,8 +1,8 @@
 // Asks the hosts what a new placement would do to the instances that run now.
 #pragma once
 
-#include "ops/change/file_survey.h"
 #include "ops/core/operation.h"
+#include "ops/data/file_survey.h"
 #include "ops/plan/intent.h"
 
 namespace cctl::ops {

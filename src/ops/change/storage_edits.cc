@@ -6,7 +6,7 @@
 #include "model/core/lasting_paths.h"
 #include "model/core/utf8.h"
 #include "ops/artifacts/specs.h"
-#include "ops/plan/storage_warnings.h"
+#include "ops/data/storage_warnings.h"
 
 namespace cctl::ops {
 namespace {

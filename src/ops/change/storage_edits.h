@@ -1,9 +1,9 @@
 // Observes what an edit of a manifest means for the service's files.
 #pragma once
 
-#include "ops/change/file_survey.h"
 #include "ops/change/wanted.h"
 #include "ops/core/operation.h"
+#include "ops/data/file_survey.h"
 #include "ops/plan/intent.h"
 
 namespace cctl::ops {

@@ -7,9 +7,9 @@
 #include "ops/change/finish.h"
 #include "ops/commands/migrate.h"
 #include "ops/core/observe.h"
-#include "ops/data/start_guests.h"
 #include "ops/effects/effects.h"
 #include "ops/engine/intents.h"
+#include "ops/guests/start_guests.h"
 #include "ops/rendering/deployed.h"
 #include "ops/serving_checks/peers.h"
 

@@ -2,7 +2,7 @@
 
 #include "ops/change/finish.h"
 #include "ops/core/contacts.h"
-#include "ops/data/start_guests.h"
+#include "ops/guests/start_guests.h"
 
 namespace cctl::ops {
 namespace {

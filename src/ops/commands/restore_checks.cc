@@ -2,7 +2,7 @@
 
 #include "model/config/dependency_graph.h"
 #include "ops/advice/remedies.h"
-#include "ops/queries/data_copies.h"
+#include "ops/data/data_copies.h"
 #include "ops/state/history.h"
 #include "ops/state/hook_record.h"
 #include "ops/state/supervision.h"

@@ -2,9 +2,9 @@
 
 #include "ops/change/finish.h"
 #include "ops/core/observe.h"
-#include "ops/data/guests.h"
 #include "ops/engine/intents.h"
 #include "ops/engine/predictions.h"
+#include "ops/guests/guests.h"
 #include "ops/ingress/ingress_rules.h"
 #include "ops/rendering/deployed.h"
 #include "ops/state/supervision.h"

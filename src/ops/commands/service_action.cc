@@ -6,7 +6,7 @@
 #include "model/core/node_set.h"
 #include "model/reference/key_versions.h"
 #include "ops/core/probe.h"
-#include "ops/engine/data_presence.h"
+#include "ops/data/data_presence.h"
 #include "ops/engine/dependants.h"
 #include "ops/engine/executor.h"
 #include "ops/engine/intents.h"

@@ -4,7 +4,7 @@
 
 #include <algorithm>
 
-#include "ops/data/guests.h"
+#include "ops/guests/guests.h"
 
 namespace cctl::ops {
 namespace {

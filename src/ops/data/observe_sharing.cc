@@ -4,10 +4,10 @@
 
 #include "ops/artifacts/specs.h"
 #include "ops/core/observe.h"
-#include "ops/data/guest_plans.h"
-#include "ops/data/guests.h"
-#include "ops/data/observe_guests.h"
-#include "ops/plan/storage_warnings.h"
+#include "ops/data/storage_warnings.h"
+#include "ops/guests/guest_plans.h"
+#include "ops/guests/guests.h"
+#include "ops/guests/observe_guests.h"
 #include "ops/rendering/deployed.h"
 
 namespace cctl::ops {

@@ -1,9 +1,9 @@
 // What a rollout must know about the services that share data with its own.
 #pragma once
 
-#include "ops/change/file_survey.h"
 #include "ops/change/seen.h"
 #include "ops/change/wanted.h"
+#include "ops/data/file_survey.h"
 
 namespace cctl::ops {
 

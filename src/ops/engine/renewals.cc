@@ -6,7 +6,7 @@
 #include "model/render/secret_uses.h"
 #include "ops/artifacts/release_source.h"
 #include "ops/artifacts/stage.h"
-#include "ops/engine/data_presence.h"
+#include "ops/data/data_presence.h"
 #include "ops/engine/executor.h"
 #include "ops/engine/intents.h"
 #include "ops/plan/targets.h"

@@ -3,7 +3,7 @@
 #include <csignal>
 
 #include "ops/core/observe.h"
-#include "ops/engine/data_presence.h"
+#include "ops/data/data_presence.h"
 #include "ops/engine/job_runs.h"
 #include "ops/engine/steps.h"
 #include "ops/engine/trial_visits.h"

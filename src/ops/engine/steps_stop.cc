@@ -2,7 +2,7 @@
 #include <mutex>
 
 #include "ops/core/probe.h"
-#include "ops/engine/data_copy.h"
+#include "ops/data/data_copy.h"
 #include "ops/engine/job_runs.h"
 #include "ops/engine/steps.h"
 #include "ops/serving_checks/reload_checks.h"

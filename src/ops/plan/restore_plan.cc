@@ -5,7 +5,7 @@
 #include "model/render/member_uses.h"
 #include "model/render/render.h"
 #include "ops/advice/remedies.h"
-#include "ops/plan/storage_warnings.h"
+#include "ops/data/storage_warnings.h"
 
 namespace cctl::ops {
 namespace {

@@ -1,4 +1,4 @@
-#include "ops/engine/data_copy.h"
+#include "ops/data/data_copy.h"
 
 #include "base/text.h"
 #include "ops/core/render.h"

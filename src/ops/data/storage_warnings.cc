@@ -1,4 +1,4 @@
-#include "ops/plan/storage_warnings.h"
+#include "ops/data/storage_warnings.h"
 
 #include <algorithm>
 

@@ -1,8 +1,8 @@
 // Finds the service whose data a new service may have been meant to keep.
 #pragma once
 
-#include "ops/change/file_survey.h"
 #include "ops/core/operation.h"
+#include "ops/data/file_survey.h"
 
 namespace cctl::ops {
 

@@ -1,7 +1,7 @@
-#include "ops/change/file_survey.h"
+#include "ops/data/file_survey.h"
 
 #include "model/core/lasting_paths.h"
-#include "ops/engine/data_copy.h"
+#include "ops/data/data_copy.h"
 
 namespace cctl::ops {
 

@@ -1,12 +1,12 @@
-#include "ops/engine/layer_databases.h"
+#include "ops/data/layer_databases.h"
 
 #include <algorithm>
 
 #include "model/core/host_paths.h"
 #include "ops/advice/refusals.h"
-#include "ops/engine/data_copy.h"
-#include "ops/engine/first_volumes.h"
-#include "ops/plan/storage_warnings.h"
+#include "ops/data/data_copy.h"
+#include "ops/data/first_volumes.h"
+#include "ops/data/storage_warnings.h"
 #include "ops/serving/downtime.h"
 
 namespace cctl::ops {

@@ -1,16 +1,16 @@
-#include "ops/engine/data_presence.h"
+#include "ops/data/data_presence.h"
 
 #include <algorithm>
 
 #include "ops/advice/refusals.h"
 #include "ops/core/observe.h"
 #include "ops/core/probe.h"
+#include "ops/data/data_copy.h"
 #include "ops/data/data_loss.h"
-#include "ops/engine/data_copy.h"
-#include "ops/engine/first_volumes.h"
-#include "ops/engine/layer_databases.h"
+#include "ops/data/first_volumes.h"
+#include "ops/data/layer_databases.h"
+#include "ops/data/storage_warnings.h"
 #include "ops/plan/ownership.h"
-#include "ops/plan/storage_warnings.h"
 #include "protocol/features.h"
 #include "protocol/storage_use.h"
 

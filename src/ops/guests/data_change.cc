@@ -1,14 +1,14 @@
-#include "ops/data/data_change.h"
+#include "ops/guests/data_change.h"
 
 #include <algorithm>
 #include <chrono>
 
 #include "ops/advice/refusals.h"
 #include "ops/core/observe.h"
-#include "ops/data/guests.h"
-#include "ops/data/start_guests.h"
 #include "ops/engine/executor.h"
 #include "ops/engine/intents.h"
+#include "ops/guests/guests.h"
+#include "ops/guests/start_guests.h"
 #include "ops/rendering/deployed.h"
 
 namespace cctl::ops {

@@ -1,11 +1,11 @@
-#include "ops/engine/first_volumes.h"
+#include "ops/data/first_volumes.h"
 
 #include <algorithm>
 
 #include "ops/advice/refusals.h"
 #include "ops/core/render.h"
+#include "ops/data/data_copy.h"
 #include "ops/data/data_loss.h"
-#include "ops/engine/data_copy.h"
 #include "protocol/features.h"
 #include "protocol/layer_files.h"
 

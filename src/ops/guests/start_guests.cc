@@ -1,11 +1,11 @@
-#include "ops/data/start_guests.h"
+#include "ops/guests/start_guests.h"
 
 #include <algorithm>
 
 #include "ops/advice/refusals.h"
 #include "ops/core/probe.h"
-#include "ops/data/guests.h"
 #include "ops/engine/reconcile.h"
+#include "ops/guests/guests.h"
 #include "ops/state/open_change.h"
 
 namespace cctl::ops {

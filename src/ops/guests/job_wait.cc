@@ -1,4 +1,4 @@
-#include "ops/data/job_wait.h"
+#include "ops/guests/job_wait.h"
 
 #include <algorithm>
 #include <chrono>
@@ -7,7 +7,7 @@
 
 #include "model/config/unset_keys.h"
 #include "ops/core/probe.h"
-#include "ops/data/guests.h"
+#include "ops/guests/guests.h"
 #include "ops/rendering/deployed.h"
 
 namespace cctl::ops {

@@ -1,4 +1,4 @@
-#include "ops/data/guest_plans.h"
+#include "ops/guests/guest_plans.h"
 
 #include <algorithm>
 

@@ -1,4 +1,4 @@
-#include "ops/artifacts/data_to_tar.h"
+#include "ops/data/data_to_tar.h"
 
 #include <algorithm>
 #include <utility>

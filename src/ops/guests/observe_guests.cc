@@ -1,4 +1,4 @@
-#include "ops/data/observe_guests.h"
+#include "ops/guests/observe_guests.h"
 
 #include <string>
 #include <vector>
@@ -8,8 +8,8 @@
 #include "ops/artifacts/host_check.h"
 #include "ops/artifacts/release_source.h"
 #include "ops/artifacts/stage.h"
-#include "ops/data/guests.h"
 #include "ops/engine/port_holders.h"
+#include "ops/guests/guests.h"
 #include "ops/plan/targets.h"
 #include "ops/rendering/deployed.h"
 #include "ops/rendering/render_context.h"

@@ -1,4 +1,4 @@
-#include "ops/artifacts/tar_to_data.h"
+#include "ops/data/tar_to_data.h"
 
 #include <fmt/ranges.h>
 

@@ -1,10 +1,10 @@
-#include "ops/queries/data_copies.h"
+#include "ops/data/data_copies.h"
 
 #include <algorithm>
 
 #include "model/core/host_paths.h"
 #include "ops/core/render.h"
-#include "ops/engine/data_copy.h"
+#include "ops/data/data_copy.h"
 #include "ops/state/data_owners.h"
 
 namespace cctl::ops {

@@ -1,4 +1,4 @@
-#include "ops/data/guests.h"
+#include "ops/guests/guests.h"
 
 #include <fmt/ranges.h>
 

@@ -1,9 +1,9 @@
-#include "ops/change/former_names.h"
+#include "ops/data/former_names.h"
 
 #include <nlohmann/json.hpp>
 
 #include "ops/artifacts/specs.h"
-#include "ops/plan/storage_warnings.h"
+#include "ops/data/storage_warnings.h"
 #include "ops/state/data_owners.h"
 
 namespace cctl::ops {
