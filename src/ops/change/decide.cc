@@ -8,8 +8,8 @@
 #include "ops/engine/deploy_hooks.h"
 #include "ops/ingress/ingress_rules.h"
 #include "ops/ingress/route_changes.h"
+#include "ops/placement/scaling.h"
 #include "ops/plan/endpoint_health.h"
-#include "ops/plan/scaling.h"
 #include "ops/plan/targets.h"
 
 namespace cctl::ops {

@@ -13,10 +13,10 @@
 #include "ops/core/contacts.h"
 #include "ops/core/observe.h"
 #include "ops/data/data_copy.h"
-#include "ops/engine/host_sizes.h"
+#include "ops/placement/host_sizes.h"
+#include "ops/placement/scaling.h"
 #include "ops/plan/desired_edits.h"
 #include "ops/plan/restore_plan.h"
-#include "ops/plan/scaling.h"
 #include "ops/plan/targets.h"
 #include "ops/rendering/render_context.h"
 

@@ -4,7 +4,7 @@
 #include "ops/artifacts/push.h"
 #include "ops/checkout/checkout.h"
 #include "ops/commands/request.h"
-#include "ops/plan/host_load.h"
+#include "ops/placement/host_load.h"
 #include "ops/plan/intent.h"
 
 namespace cctl::ops {

@@ -11,11 +11,11 @@
 #include "ops/core/contacts.h"
 #include "ops/core/observe.h"
 #include "ops/engine/executor.h"
-#include "ops/engine/host_sizes.h"
 #include "ops/engine/predictions.h"
 #include "ops/engine/reconcile.h"
+#include "ops/placement/host_sizes.h"
+#include "ops/placement/scaling.h"
 #include "ops/plan/ownership.h"
-#include "ops/plan/scaling.h"
 #include "ops/plan/targets.h"
 #include "ops/rendering/deployed.h"
 

@@ -1,4 +1,4 @@
-// `scale`: changes the number of instances, and nothing else. See ops/plan/scaling.h.
+// `scale`: changes the number of instances, and nothing else. See ops/placement/scaling.h.
 //
 // Further instances get the deployed spec and values, as moved ones do. No hook runs, the other
 // instances stay as they are, and a rollback does not undo it.

@@ -6,9 +6,9 @@
 #include "ops/change/finish.h"
 #include "ops/commands/migrate.h"
 #include "ops/core/observe.h"
-#include "ops/engine/host_sizes.h"
+#include "ops/placement/host_sizes.h"
+#include "ops/placement/scaling.h"
 #include "ops/plan/handovers.h"
-#include "ops/plan/scaling.h"
 
 namespace cctl::ops {
 namespace {

@@ -6,8 +6,8 @@
 
 #include "ops/checkout/inventory_commit.h"
 #include "ops/core/recent_reads.h"
-#include "ops/engine/host_sizes.h"
 #include "ops/engine/sync.h"
+#include "ops/placement/host_sizes.h"
 #include "ops/rendering/deployed.h"
 
 namespace cctl::ops {

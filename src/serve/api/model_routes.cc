@@ -7,7 +7,7 @@
 #include "model/config/dependency_graph.h"
 #include "model/config/master_service.h"
 #include "model/core/node_set.h"
-#include "ops/plan/scaling.h"
+#include "ops/placement/scaling.h"
 #include "ops/plan/targets.h"
 #include "ops/serving/serving.h"
 #include "serve/api/handlers.h"

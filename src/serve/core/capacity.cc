@@ -4,7 +4,7 @@
 #include <nlohmann/json.hpp>
 
 #include "model/core/node_set.h"
-#include "ops/plan/host_load.h"
+#include "ops/placement/host_load.h"
 
 namespace cctl::serve {
 namespace {

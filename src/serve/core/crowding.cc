@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "model/place/relocation.h"
-#include "ops/plan/scaling.h"
+#include "ops/placement/scaling.h"
 #include "serve/core/capacity.h"
 
 namespace cctl::serve {

@@ -1,4 +1,4 @@
-#include "ops/change/placement_risks.h"
+#include "ops/placement/placement_risks.h"
 
 #include "ops/core/probe.h"
 #include "ops/data/storage_warnings.h"

@@ -1,4 +1,4 @@
-#include "ops/engine/host_sizes.h"
+#include "ops/placement/host_sizes.h"
 
 #include <algorithm>
 #include <mutex>
@@ -8,7 +8,7 @@
 #include "ops/core/contacts.h"
 #include "ops/core/probe.h"
 #include "ops/fleet/fleet.h"
-#include "ops/plan/host_load.h"
+#include "ops/placement/host_load.h"
 
 namespace cctl::ops {
 namespace {

@@ -1,8 +1,8 @@
-#include "ops/engine/occupancy.h"
+#include "ops/placement/occupancy.h"
 
 #include <algorithm>
 
-#include "ops/plan/host_load.h"
+#include "ops/placement/host_load.h"
 #include "ops/rendering/deployed.h"
 #include "ops/state/supervision.h"
 

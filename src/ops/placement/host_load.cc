@@ -1,4 +1,4 @@
-#include "ops/plan/host_load.h"
+#include "ops/placement/host_load.h"
 
 #include "protocol/disks.h"
 

@@ -1,4 +1,4 @@
-#include "ops/plan/scaling.h"
+#include "ops/placement/scaling.h"
 
 #include <algorithm>
 
