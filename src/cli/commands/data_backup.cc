@@ -11,8 +11,8 @@
 #include "cli/processes.h"
 #include "model/core/primary.h"
 #include "model/render/repository.h"
+#include "ops/backup/backups.h"
 #include "ops/commands/backup.h"
-#include "ops/engine/backups.h"
 
 namespace cctl::cli {
 namespace {

@@ -2,7 +2,7 @@
 #pragma once
 
 #include "cli/command.h"
-#include "ops/queries/backup_listing.h"
+#include "ops/backup/backup_listing.h"
 
 namespace cctl::cli {
 

@@ -4,11 +4,11 @@
 
 #include "base/text.h"
 #include "model/core/lasting_paths.h"
+#include "ops/backup/restore_plan.h"
 #include "ops/data/storage_warnings.h"
 #include "ops/plan/degraded_warning.h"
 #include "ops/plan/ownership.h"
 #include "ops/plan/recovery.h"
-#include "ops/plan/restore_plan.h"
 #include "ops/plan/work_in_progress.h"
 
 namespace cctl::ops {

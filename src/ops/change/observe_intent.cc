@@ -6,6 +6,7 @@
 #include "model/config/unset_keys.h"
 #include "model/render/render.h"
 #include "model/render/variables.h"
+#include "ops/backup/restore_plan.h"
 #include "ops/change/observe_placement.h"
 #include "ops/change/rotated_secrets.h"
 #include "ops/checkout/inventory_commit.h"
@@ -16,7 +17,6 @@
 #include "ops/placement/host_sizes.h"
 #include "ops/placement/scaling.h"
 #include "ops/plan/desired_edits.h"
-#include "ops/plan/restore_plan.h"
 #include "ops/plan/targets.h"
 #include "ops/rendering/render_context.h"
 

@@ -1,11 +1,11 @@
 #include "ops/commands/restore_replica_set.h"
 
 #include "model/core/primary.h"
+#include "ops/backup/backup_origin.h"
+#include "ops/backup/backups.h"
 #include "ops/change/finish.h"
 #include "ops/commands/restore_checks.h"
 #include "ops/commands/restore_source.h"
-#include "ops/engine/backup_origin.h"
-#include "ops/engine/backups.h"
 #include "ops/plan/desired_edits.h"
 #include "ops/rendering/render_context.h"
 #include "ops/serving_checks/replica_set.h"

@@ -1,9 +1,9 @@
 #include "ops/commands/restore_source.h"
 
 #include "model/render/repository.h"
-#include "ops/engine/backup_origin.h"
-#include "ops/engine/backups.h"
-#include "ops/plan/restore_plan.h"
+#include "ops/backup/backup_origin.h"
+#include "ops/backup/backups.h"
+#include "ops/backup/restore_plan.h"
 #include "ops/plan/targets.h"
 
 namespace cctl::ops {

@@ -5,7 +5,7 @@
 #include "base/digest.h"
 #include "model/core/output_mask.h"
 #include "ops/advice/remedies.h"
-#include "ops/engine/dump_wait.h"
+#include "ops/backup/dump_wait.h"
 #include "ops/plan/desired_edits.h"
 #include "ops/secrets/secret_values.h"
 #include "ops/serving_checks/replica_set.h"

@@ -1,10 +1,10 @@
 // The step that restores a snapshot, and the one that undoes it.
 #include "model/config/database_commands.h"
+#include "ops/backup/backups.h"
+#include "ops/backup/restore_plan.h"
 #include "ops/core/probe.h"
 #include "ops/data/data_copy.h"
-#include "ops/engine/backups.h"
 #include "ops/engine/steps.h"
-#include "ops/plan/restore_plan.h"
 
 namespace cctl::ops {
 namespace {

@@ -1,9 +1,9 @@
-#include "ops/queries/backup_listing.h"
+#include "ops/backup/backup_listing.h"
 
 #include "model/render/repository.h"
+#include "ops/backup/backup_origin.h"
+#include "ops/backup/backups.h"
 #include "ops/core/observe.h"
-#include "ops/engine/backup_origin.h"
-#include "ops/engine/backups.h"
 #include "ops/plan/targets.h"
 #include "ops/rendering/deployed.h"
 #include "ops/rendering/render_context.h"

@@ -1,11 +1,11 @@
-#include "ops/engine/backups.h"
+#include "ops/backup/backups.h"
 
 #include "base/text.h"
 #include "model/render/repository.h"
 #include "ops/advice/refusals.h"
+#include "ops/backup/backup_origin.h"
 #include "ops/core/probe.h"
 #include "ops/data/data_copy.h"
-#include "ops/engine/backup_origin.h"
 #include "ops/plan/ownership.h"
 #include "ops/serving_checks/replica_set.h"
 #include "protocol/features.h"

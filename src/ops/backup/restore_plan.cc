@@ -1,4 +1,4 @@
-#include "ops/plan/restore_plan.h"
+#include "ops/backup/restore_plan.h"
 
 #include "base/split.h"
 #include "model/core/sqlite_dump.h"

@@ -1,4 +1,4 @@
-#include "ops/engine/backup_origin.h"
+#include "ops/backup/backup_origin.h"
 
 #include "base/digest.h"
 #include "base/stored_format.h"

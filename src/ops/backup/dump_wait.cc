@@ -1,4 +1,4 @@
-#include "ops/engine/dump_wait.h"
+#include "ops/backup/dump_wait.h"
 
 #include <algorithm>
 
