@@ -6,7 +6,7 @@
 #include "base/text.h"
 #include "model/core/node_set.h"
 #include "model/core/text_diff.h"
-#include "ops/plan/work_in_progress.h"
+#include "ops/runs/work_in_progress.h"
 
 namespace cctl::cli {
 namespace {

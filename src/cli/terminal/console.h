@@ -3,7 +3,7 @@
 
 #include <memory>
 
-#include "ops/engine/run_input.h"
+#include "ops/runs/run_input.h"
 
 namespace cctl::cli {
 

@@ -21,15 +21,15 @@
 #include "ops/core/observe.h"
 #include "ops/data/data_presence.h"
 #include "ops/effects/host_settings.h"
-#include "ops/engine/deploy_hooks.h"
 #include "ops/engine/intents.h"
-#include "ops/engine/one_off.h"
 #include "ops/engine/reconcile.h"
 #include "ops/guests/data_change.h"
 #include "ops/guests/guest_plans.h"
 #include "ops/ingress/ingress_steps.h"
 #include "ops/masters/checkout_push.h"
 #include "ops/plan/rollback_targets.h"
+#include "ops/runs/deploy_hooks.h"
+#include "ops/runs/one_off.h"
 #include "ops/serving_checks/peers.h"
 
 namespace cctl::ops {

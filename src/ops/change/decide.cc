@@ -5,12 +5,12 @@
 #include "ops/artifacts/release_source.h"
 #include "ops/change/decide_checks.h"
 #include "ops/change/decide_ports.h"
-#include "ops/engine/deploy_hooks.h"
 #include "ops/ingress/ingress_rules.h"
 #include "ops/ingress/route_changes.h"
 #include "ops/placement/scaling.h"
 #include "ops/plan/endpoint_health.h"
 #include "ops/plan/targets.h"
+#include "ops/runs/deploy_hooks.h"
 
 namespace cctl::ops {
 namespace {

@@ -9,7 +9,7 @@
 #include "ops/plan/degraded_warning.h"
 #include "ops/plan/ownership.h"
 #include "ops/plan/recovery.h"
-#include "ops/plan/work_in_progress.h"
+#include "ops/runs/work_in_progress.h"
 
 namespace cctl::ops {
 

@@ -4,11 +4,11 @@
 #include "ops/change/carry_out.h"
 #include "ops/change/decide.h"
 #include "ops/change/observe.h"
-#include "ops/engine/deploy_hooks.h"
 #include "ops/ingress/ingress_rules.h"
 #include "ops/ingress/ingress_steps.h"
 #include "ops/ingress/page_visits.h"
 #include "ops/plan/siblings.h"
+#include "ops/runs/deploy_hooks.h"
 
 namespace cctl::ops {
 namespace {

@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "ops/engine/one_off.h"
+#include "ops/runs/one_off.h"
 
 namespace cctl::ops {
 

@@ -16,8 +16,8 @@
 #include "ops/placement/host_sizes.h"
 #include "ops/placement/occupancy.h"
 #include "ops/plan/handovers.h"
-#include "ops/plan/work_in_progress.h"
 #include "ops/rendering/deployed.h"
+#include "ops/runs/work_in_progress.h"
 #include "ops/state/data_owners.h"
 
 namespace cctl::ops {

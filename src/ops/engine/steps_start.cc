@@ -4,7 +4,6 @@
 
 #include "ops/core/observe.h"
 #include "ops/data/data_presence.h"
-#include "ops/engine/job_runs.h"
 #include "ops/engine/steps.h"
 #include "ops/engine/trial_visits.h"
 #include "ops/ports/port_watch.h"
@@ -12,6 +11,7 @@
 #include "ops/rendering/container_assets.h"
 #include "ops/rendering/container_network.h"
 #include "ops/rendering/render_context.h"
+#include "ops/runs/job_runs.h"
 #include "ops/serving/serving.h"
 #include "ops/serving_checks/reload_checks.h"
 #include "ops/serving_checks/replica_set.h"

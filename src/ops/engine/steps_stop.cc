@@ -3,8 +3,8 @@
 
 #include "ops/core/probe.h"
 #include "ops/data/data_copy.h"
-#include "ops/engine/job_runs.h"
 #include "ops/engine/steps.h"
+#include "ops/runs/job_runs.h"
 #include "ops/serving_checks/reload_checks.h"
 
 namespace cctl::ops {

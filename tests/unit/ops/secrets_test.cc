@@ -8,7 +8,7 @@
 #include "model/core/output_mask.h"
 #include "ops/core/difference.h"
 #include "ops/core/render.h"
-#include "ops/engine/deploy_hooks.h"
+#include "ops/runs/deploy_hooks.h"
 #include "ops/secrets/secret_reader.h"
 #include "ops/secrets/secret_values.h"
 #include "unit/model/inventory_fixture.h"

@@ -1,4 +1,4 @@
-#include "ops/plan/work_in_progress.h"
+#include "ops/runs/work_in_progress.h"
 
 #include <set>
 

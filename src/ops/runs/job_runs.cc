@@ -1,4 +1,4 @@
-#include "ops/engine/job_runs.h"
+#include "ops/runs/job_runs.h"
 
 #include "ops/core/probe.h"
 

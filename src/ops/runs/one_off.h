@@ -7,8 +7,8 @@
 
 #include "ops/core/render.h"
 #include "ops/effects/effects.h"
-#include "ops/engine/run_input.h"
 #include "ops/plan/progress.h"
+#include "ops/runs/run_input.h"
 #include "protocol/runs.h"
 
 namespace cctl::ops {

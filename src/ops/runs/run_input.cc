@@ -1,4 +1,4 @@
-#include "ops/engine/run_input.h"
+#include "ops/runs/run_input.h"
 
 #include "base/base64.h"
 

@@ -3,7 +3,7 @@
 
 #include <optional>
 
-#include "ops/engine/one_off.h"
+#include "ops/runs/one_off.h"
 #include "ops/state/hook_record.h"
 
 namespace cctl::ops {

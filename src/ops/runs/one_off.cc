@@ -1,4 +1,4 @@
-#include "ops/engine/one_off.h"
+#include "ops/runs/one_off.h"
 
 #include "base/digest.h"
 #include "base/lines.h"

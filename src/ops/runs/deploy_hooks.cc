@@ -1,4 +1,4 @@
-#include "ops/engine/deploy_hooks.h"
+#include "ops/runs/deploy_hooks.h"
 
 #include <algorithm>
 
