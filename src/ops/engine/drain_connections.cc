@@ -5,7 +5,7 @@
 
 #include "base/text.h"
 #include "ops/core/probe.h"
-#include "ops/core/proxy_counts.h"
+#include "ops/ingress/proxy_counts.h"
 #include "protocol/diagnostics.h"
 
 namespace cctl::ops {

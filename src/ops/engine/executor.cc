@@ -4,8 +4,8 @@
 
 #include "base/append.h"
 #include "model/core/node_set.h"
-#include "ops/engine/answer_watch.h"
 #include "ops/engine/steps.h"
+#include "ops/ingress/answer_watch.h"
 #include "ops/plan/undo_order.h"
 #include "ops/serving/joint_turn.h"
 #include "ops/serving_checks/lapses.h"

@@ -5,7 +5,7 @@
 #include "ops/core/observe.h"
 #include "ops/data/data_presence.h"
 #include "ops/engine/steps.h"
-#include "ops/engine/trial_visits.h"
+#include "ops/ingress/trial_visits.h"
 #include "ops/ports/port_watch.h"
 #include "ops/ports/reachability.h"
 #include "ops/rendering/container_assets.h"

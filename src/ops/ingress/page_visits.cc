@@ -4,9 +4,9 @@
 
 #include "base/split.h"
 #include "ops/core/probe.h"
-#include "ops/core/proxy_counts.h"
 #include "ops/ingress/ingress_rules.h"
 #include "ops/ingress/page_report.h"
+#include "ops/ingress/proxy_counts.h"
 #include "protocol/features.h"
 #include "protocol/logs.h"
 

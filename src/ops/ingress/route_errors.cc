@@ -2,10 +2,10 @@
 
 #include <algorithm>
 
-#include "ops/core/proxy_counts.h"
+#include "ops/ingress/answer_verdict.h"
 #include "ops/ingress/outliers.h"
 #include "ops/ingress/peaks.h"
-#include "ops/plan/answer_verdict.h"
+#include "ops/ingress/proxy_counts.h"
 #include "ops/state/history.h"
 #include "ops/state/open_change.h"
 

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "ops/core/proxy_counts.h"
+#include "ops/ingress/proxy_counts.h"
 #include "ops/queries/host_records.h"
 
 namespace cctl::ops {

@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
-#include "ops/core/proxy_counts.h"
 #include "ops/engine/observe_details.h"
+#include "ops/ingress/proxy_counts.h"
 #include "ops/ingress/route_errors.h"
 #include "ops/rendering/deployed.h"
 

@@ -4,7 +4,7 @@
 
 #include "base/append.h"
 #include "model/config/master_service.h"
-#include "ops/core/proxy_counts.h"
+#include "ops/ingress/proxy_counts.h"
 
 namespace cctl::serve {
 namespace {

@@ -1,9 +1,9 @@
 #include "serve/master/ingress_monitor.h"
 
-#include "ops/core/proxy_counts.h"
 #include "ops/ingress/certificate_orders.h"
 #include "ops/ingress/deployed_routes.h"
 #include "ops/ingress/ingress_rules.h"
+#include "ops/ingress/proxy_counts.h"
 #include "ops/ingress/route_errors.h"
 
 #include <algorithm>

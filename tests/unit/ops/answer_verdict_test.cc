@@ -1,14 +1,14 @@
 // What the answers to visitors decide: rollouts, and the problems of routes.
-#include "ops/plan/answer_verdict.h"
+#include "ops/ingress/answer_verdict.h"
 
 #include <doctest/doctest.h>
 
 #include <random>
 
-#include "ops/engine/trial_visits.h"
 #include "ops/ingress/outliers.h"
 #include "ops/ingress/peaks.h"
 #include "ops/ingress/route_errors.h"
+#include "ops/ingress/trial_visits.h"
 #include "ops/queries/past_clients.h"
 
 namespace cctl::ops::answer_verdict_test {

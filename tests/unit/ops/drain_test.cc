@@ -1,7 +1,7 @@
 // How long a rollout waits for a client that never leaves, in simulated time.
 #include <doctest/doctest.h>
 
-#include "ops/core/proxy_counts.h"
+#include "ops/ingress/proxy_counts.h"
 #include "protocol/diagnostics.h"
 #include "sim/ops/scenarios.h"
 

@@ -1,4 +1,4 @@
-#include "ops/engine/trial_visits.h"
+#include "ops/ingress/trial_visits.h"
 
 #include "ops/core/probe.h"
 #include "protocol/diagnostics.h"

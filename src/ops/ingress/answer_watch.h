@@ -3,8 +3,8 @@
 #pragma once
 
 #include "ops/effects/execution.h"
-#include "ops/engine/trial_visits.h"
-#include "ops/plan/answer_verdict.h"
+#include "ops/ingress/answer_verdict.h"
+#include "ops/ingress/trial_visits.h"
 
 namespace cctl::ops {
 

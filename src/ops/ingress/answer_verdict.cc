@@ -1,4 +1,4 @@
-#include "ops/plan/answer_verdict.h"
+#include "ops/ingress/answer_verdict.h"
 
 #include <algorithm>
 

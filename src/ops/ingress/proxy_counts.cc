@@ -1,4 +1,4 @@
-#include "ops/core/proxy_counts.h"
+#include "ops/ingress/proxy_counts.h"
 
 #include "ops/core/probe.h"
 

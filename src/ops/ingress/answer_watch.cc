@@ -1,8 +1,8 @@
-#include "ops/engine/answer_watch.h"
+#include "ops/ingress/answer_watch.h"
 
 #include <algorithm>
 
-#include "ops/core/proxy_counts.h"
+#include "ops/ingress/proxy_counts.h"
 #include "protocol/peer_comparison.h"
 
 namespace cctl::ops {
