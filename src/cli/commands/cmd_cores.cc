@@ -9,7 +9,7 @@
 #include "cli/processes.h"
 #include "model/core/signals.h"
 #include "ops/core/probe.h"
-#include "ops/plan/core_dump_command.h"
+#include "ops/doctor/core_dump_command.h"
 #include "ops/queries/cores.h"
 #include "ops/queries/inspect.h"
 #include "transport/fan_out.h"

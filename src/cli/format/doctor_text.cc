@@ -7,7 +7,7 @@
 #include "base/build.h"
 #include "base/text.h"
 #include "ops/core/host_errors.h"
-#include "ops/plan/remedies_host.h"
+#include "ops/doctor/remedies_host.h"
 
 namespace cctl::cli {
 namespace {

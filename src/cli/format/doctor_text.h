@@ -4,7 +4,7 @@
 #include <string>
 
 #include "base/json.h"
-#include "ops/plan/finding.h"
+#include "ops/doctor/trouble.h"
 #include "serve/core/problems.h"
 
 namespace cctl::cli {

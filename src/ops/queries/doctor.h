@@ -9,7 +9,7 @@
 
 #include "base/build.h"
 #include "ops/core/operation.h"
-#include "ops/plan/finding.h"
+#include "ops/doctor/trouble.h"
 #include "ops/state/registry_care.h"
 #include "protocol/containers.h"
 #include "protocol/diagnostics.h"

@@ -1,7 +1,7 @@
 #include "serve/core/member_monitor.h"
 
+#include "ops/doctor/remedies_host.h"
 #include "ops/fleet/fleet_acceptors.h"
-#include "ops/plan/remedies_host.h"
 
 namespace cctl::serve {
 namespace {

@@ -5,7 +5,7 @@
 
 #include "base/append.h"
 #include "model/config/master_service.h"
-#include "ops/plan/remedies_host.h"
+#include "ops/doctor/remedies_host.h"
 #include "ops/queries/outages.h"
 #include "serve/core/causes.h"
 #include "serve/core/replica_sets.h"

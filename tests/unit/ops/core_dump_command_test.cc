@@ -1,4 +1,4 @@
-#include "ops/plan/core_dump_command.h"
+#include "ops/doctor/core_dump_command.h"
 
 #include <doctest/doctest.h>
 #include <sys/stat.h>

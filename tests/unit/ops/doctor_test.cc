@@ -3,7 +3,7 @@
 #include <doctest/doctest.h>
 
 #include "ops/advice/remedies.h"
-#include "ops/plan/remedies_host.h"
+#include "ops/doctor/remedies_host.h"
 #include "unit/model/inventory_fixture.h"
 
 using namespace cctl;

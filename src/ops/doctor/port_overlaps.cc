@@ -1,4 +1,4 @@
-#include "ops/queries/port_overlaps.h"
+#include "ops/doctor/port_overlaps.h"
 
 #include <fmt/ranges.h>
 

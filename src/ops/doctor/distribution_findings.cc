@@ -1,4 +1,4 @@
-#include "ops/queries/distribution_findings.h"
+#include "ops/doctor/distribution_findings.h"
 
 #include <fmt/ranges.h>
 

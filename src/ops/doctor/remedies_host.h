@@ -1,7 +1,7 @@
 // The remedies for what `doctor` finds on a host or in the registry. Pure.
 #pragma once
 
-#include "ops/plan/finding.h"
+#include "ops/doctor/trouble.h"
 
 namespace cctl::ops {
 

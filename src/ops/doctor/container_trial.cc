@@ -1,4 +1,4 @@
-#include "ops/queries/container_trial.h"
+#include "ops/doctor/container_trial.h"
 
 #include <algorithm>
 

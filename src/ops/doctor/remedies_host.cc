@@ -1,10 +1,10 @@
-#include "ops/plan/remedies_host.h"
+#include "ops/doctor/remedies_host.h"
 
 #include <fmt/ranges.h>
 
 #include "model/config/master_service.h"
 #include "ops/advice/remedies_fixed.h"
-#include "ops/plan/core_dump_command.h"
+#include "ops/doctor/core_dump_command.h"
 #include "protocol/boot_hook.h"
 
 namespace cctl::ops {

@@ -3,7 +3,7 @@
 
 #include <vector>
 
-#include "ops/plan/finding.h"
+#include "ops/doctor/trouble.h"
 #include "protocol/diagnostics.h"
 
 namespace cctl::ops {
