@@ -9,8 +9,8 @@
 #include "cli/exit_codes.h"
 #include "cli/format/report.h"
 #include "cli/processes.h"
+#include "ops/commands/data_transfer.h"
 #include "ops/data/data_copies.h"
-#include "ops/data/transfer.h"
 
 namespace cctl::cli {
 namespace {

@@ -2,7 +2,7 @@
 
 #include "cli/repository/commit_build.h"
 #include "model/render/secret_uses.h"
-#include "ops/masters/installation.h"
+#include "ops/commands/install_masters.h"
 #include "ops/state/master_record.h"
 #include "serve/alerts/alert_targets.h"
 

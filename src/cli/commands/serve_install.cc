@@ -8,7 +8,7 @@
 #include "cli/exit_codes.h"
 #include "cli/format/report.h"
 #include "model/config/master_service.h"
-#include "ops/masters/installation.h"
+#include "ops/commands/install_masters.h"
 #include "ops/masters/master_binary.h"
 #include "serve/alerts/alert_targets.h"
 

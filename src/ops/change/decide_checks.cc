@@ -13,7 +13,7 @@
 #include "ops/artifacts/release_source.h"
 #include "ops/change/decide_data.h"
 #include "ops/change/decide_origin.h"
-#include "ops/data/decide_sharing.h"
+#include "ops/change/decide_sharing.h"
 #include "ops/ingress/deployed_routes.h"
 #include "ops/ingress/ingress_checks.h"
 #include "ops/ingress/ingress_rules.h"

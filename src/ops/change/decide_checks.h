@@ -2,7 +2,7 @@
 // holds for every command and its dry run. It asks for a fact, and never which command runs. Pure.
 #pragma once
 
-#include "ops/change/decide_check.h"
+#include "ops/change/decide_input.h"
 
 namespace cctl::ops {
 

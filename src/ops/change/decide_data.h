@@ -1,7 +1,7 @@
 // The checks on what a change does to data and backups.
 #pragma once
 
-#include "ops/change/decide_check.h"
+#include "ops/change/decide_input.h"
 
 namespace cctl::ops {
 

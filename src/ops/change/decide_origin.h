@@ -1,7 +1,7 @@
 // The checks on where the settings and the release of a rollout come from.
 #pragma once
 
-#include "ops/change/decide_check.h"
+#include "ops/change/decide_input.h"
 
 namespace cctl::ops {
 

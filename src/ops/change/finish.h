@@ -1,7 +1,7 @@
 // The last stage of every changing command.
 #pragma once
 
-#include "ops/commands/request.h"
+#include "ops/change/request.h"
 #include "ops/engine/sync.h"
 
 namespace cctl::ops {

@@ -2,8 +2,8 @@
 #pragma once
 
 #include "ops/artifacts/push.h"
+#include "ops/change/request.h"
 #include "ops/checkout/checkout.h"
-#include "ops/commands/request.h"
 #include "ops/placement/host_load.h"
 #include "ops/plan/intent.h"
 

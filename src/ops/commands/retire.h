@@ -1,7 +1,7 @@
 // `retire SERVICE`: takes a service off every host and out of the registry; its history stays.
 #pragma once
 
-#include "ops/commands/request.h"
+#include "ops/change/request.h"
 #include "ops/plan/intent.h"
 #include "ops/queries/clients.h"
 #include "ops/queries/past_clients.h"

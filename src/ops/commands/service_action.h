@@ -1,7 +1,7 @@
 // One service's part of `start`, `stop`, `restart`, `reload` or `signal`.
 #pragma once
 
-#include "ops/commands/request.h"
+#include "ops/change/request.h"
 #include "ops/engine/change.h"
 #include "ops/plan/intent.h"
 

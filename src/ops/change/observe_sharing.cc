@@ -1,4 +1,4 @@
-#include "ops/data/observe_sharing.h"
+#include "ops/change/observe_sharing.h"
 
 #include <algorithm>
 

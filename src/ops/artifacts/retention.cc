@@ -1,4 +1,4 @@
-#include "ops/commands/retention.h"
+#include "ops/artifacts/retention.h"
 
 #include <algorithm>
 

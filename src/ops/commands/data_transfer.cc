@@ -1,4 +1,4 @@
-#include "ops/data/transfer.h"
+#include "ops/commands/data_transfer.h"
 
 #include "ops/change/finish.h"
 #include "ops/commands/service_action.h"

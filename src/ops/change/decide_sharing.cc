@@ -1,4 +1,4 @@
-#include "ops/data/decide_sharing.h"
+#include "ops/change/decide_sharing.h"
 
 #include <fmt/ranges.h>
 

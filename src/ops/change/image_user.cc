@@ -1,4 +1,4 @@
-#include "ops/data/image_user.h"
+#include "ops/change/image_user.h"
 
 #include <algorithm>
 #include <functional>

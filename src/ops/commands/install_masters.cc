@@ -1,4 +1,4 @@
-#include "ops/masters/installation.h"
+#include "ops/commands/install_masters.h"
 
 #include <algorithm>
 

@@ -1,7 +1,7 @@
 // `data export` and `data import`: the data directory of an instance as a tar archive.
 #pragma once
 
-#include "ops/commands/request.h"
+#include "ops/change/request.h"
 #include "protocol/data_copy.h"
 
 namespace cctl::ops {

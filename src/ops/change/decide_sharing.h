@@ -1,7 +1,7 @@
 // The checks on data that several services or instances use. They are rows of decide_checks.cc.
 #pragma once
 
-#include "ops/change/decide_check.h"
+#include "ops/change/decide_input.h"
 
 namespace cctl::ops {
 
