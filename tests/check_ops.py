@@ -17,7 +17,7 @@ RESERVED = {
     r"(effects_?|Effects\(.*\))\s*\.(allocate|prepare|start|restart|stop|hold|remove|signal|reload"
     r"|reconfigure|changeEndpoints|swapEndpoints)\(": r"ops/engine/steps_\w+",
     r"\.fence\(\)": r"ops/engine/change",  # part of taking a lock over
-    r"\.deleteRecords\(\)": r"ops/engine/intents",  # the commit of a removal
+    r"\.deleteRecords\(\)": r"ops/engine/execute_intent",  # the commit of a removal
     r"\bplanRollout\(|\bplanRestart\(": r"ops/plan/intent",
     r'"ops/engine/steps\.h"': r"ops/engine/(steps_\w+|executor)",
     r'\baction [!=]= "': r"(cli|serve/api)/.*",  # an operation decides by its request, not by a command's name

@@ -4,7 +4,7 @@
 #include <nlohmann/json.hpp>
 
 #include "cli/format/report.h"
-#include "ops/plan/differences.h"
+#include "ops/plan/find_drift.h"
 #include "ops/serving/serving.h"
 #include "ops/state/task_run.h"
 

@@ -21,7 +21,7 @@
 #include "ops/core/observe.h"
 #include "ops/data/data_presence.h"
 #include "ops/effects/host_settings.h"
-#include "ops/engine/intents.h"
+#include "ops/engine/execute_intent.h"
 #include "ops/engine/reconcile.h"
 #include "ops/guests/data_change.h"
 #include "ops/guests/guest_plans.h"

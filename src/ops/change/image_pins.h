@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "ops/engine/intents.h"
+#include "ops/engine/execute_intent.h"
 
 namespace cctl::ops {
 

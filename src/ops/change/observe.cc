@@ -21,7 +21,7 @@
 #include "ops/data/data_presence.h"
 #include "ops/data/former_names.h"
 #include "ops/effects/host_settings.h"
-#include "ops/engine/intents.h"
+#include "ops/engine/execute_intent.h"
 #include "ops/engine/predictions.h"
 #include "ops/ingress/ingress_checks.h"
 #include "ops/placement/placement_risks.h"

@@ -8,7 +8,7 @@
 #include "ops/commands/migrate.h"
 #include "ops/core/observe.h"
 #include "ops/effects/effects.h"
-#include "ops/engine/intents.h"
+#include "ops/engine/execute_intent.h"
 #include "ops/guests/start_guests.h"
 #include "ops/rendering/deployed.h"
 #include "ops/serving_checks/peers.h"

@@ -10,7 +10,7 @@
 #include "ops/core/contacts.h"
 #include "ops/effects/host_settings.h"
 #include "ops/effects/stopped_links.h"
-#include "ops/engine/intents.h"
+#include "ops/engine/execute_intent.h"
 #include "ops/engine/scheduler.h"
 #include "ops/rendering/deployed.h"
 #include "ops/serving_checks/peers.h"

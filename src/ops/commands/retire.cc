@@ -2,7 +2,7 @@
 
 #include "ops/change/finish.h"
 #include "ops/core/observe.h"
-#include "ops/engine/intents.h"
+#include "ops/engine/execute_intent.h"
 #include "ops/engine/predictions.h"
 #include "ops/guests/guests.h"
 #include "ops/ingress/ingress_rules.h"

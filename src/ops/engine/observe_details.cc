@@ -8,7 +8,7 @@
 #include "ops/core/observe.h"
 #include "ops/core/probe.h"
 #include "ops/effects/host_settings.h"
-#include "ops/engine/renewals.h"
+#include "ops/engine/instance_repair.h"
 #include "ops/ingress/deployed_routes.h"
 #include "ops/ingress/ingress_table.h"
 #include "ops/plan/dependent_plan.h"

@@ -8,7 +8,7 @@
 #include "ops/core/probe.h"
 #include "ops/effects/name_push.h"
 #include "ops/engine/executor.h"
-#include "ops/engine/renewals.h"
+#include "ops/engine/instance_repair.h"
 #include "ops/placement/occupancy.h"
 #include "ops/plan/handovers.h"
 #include "ops/plan/targets.h"

@@ -3,7 +3,7 @@
 
 #include "model/place/occupancy.h"
 #include "ops/effects/effects.h"
-#include "ops/plan/differences.h"
+#include "ops/plan/find_drift.h"
 #include "ops/plan/progress.h"
 
 namespace cctl::ops {

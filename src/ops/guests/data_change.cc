@@ -5,8 +5,8 @@
 
 #include "ops/advice/refusals.h"
 #include "ops/core/observe.h"
+#include "ops/engine/execute_intent.h"
 #include "ops/engine/executor.h"
-#include "ops/engine/intents.h"
 #include "ops/guests/guests.h"
 #include "ops/guests/start_guests.h"
 #include "ops/rendering/deployed.h"

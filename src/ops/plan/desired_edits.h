@@ -4,7 +4,7 @@
 
 #include <functional>
 
-#include "ops/plan/differences.h"
+#include "ops/plan/find_drift.h"
 #include "ops/plan/intent.h"
 
 namespace cctl::ops {

@@ -1,7 +1,7 @@
 // The part of findDifferences() that decides the states and addresses of published endpoints.
 #pragma once
 
-#include "ops/plan/state_difference.h"
+#include "ops/plan/drift.h"
 
 namespace cctl::ops {
 

@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "model/config/unset_keys.h"
-#include "ops/plan/differences.h"
+#include "ops/plan/find_drift.h"
 #include "ops/plan/handovers.h"
 #include "ops/serving/availability.h"
 #include "ops/serving/instance_drain.h"

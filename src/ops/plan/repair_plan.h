@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "model/plan/plan.h"
-#include "ops/plan/differences.h"
+#include "ops/plan/find_drift.h"
 
 namespace cctl::ops {
 

@@ -16,7 +16,7 @@
 
 #include <map>
 
-#include "ops/plan/state_difference.h"
+#include "ops/plan/drift.h"
 
 namespace cctl::ops {
 

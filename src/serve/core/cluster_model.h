@@ -16,7 +16,7 @@
 #include "model/config/inventory.h"
 #include "ops/advice/next_step.h"
 #include "ops/ingress/ingress_report.h"
-#include "ops/plan/differences.h"
+#include "ops/plan/find_drift.h"
 #include "ops/state/records.h"
 #include "ops/state/supervision.h"
 #include "protocol/events.h"

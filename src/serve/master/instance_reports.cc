@@ -4,7 +4,7 @@
 
 #include "model/config/master_service.h"
 #include "ops/core/probe.h"
-#include "ops/plan/differences.h"
+#include "ops/plan/find_drift.h"
 
 namespace cctl::serve {
 namespace {

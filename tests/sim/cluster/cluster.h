@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "base/temp_dir.h"
-#include "ops/plan/differences.h"
+#include "ops/plan/find_drift.h"
 #include "sim/cluster/checkout.h"
 #include "sim/cluster/fibers.h"
 #include "sim/cluster/old_world.h"

@@ -1,4 +1,4 @@
-#include "ops/plan/differences.h"
+#include "ops/plan/find_drift.h"
 
 #include <doctest/doctest.h>
 

@@ -3,7 +3,7 @@
 #pragma once
 
 #include "ops/effects/effects.h"
-#include "ops/plan/state_difference.h"
+#include "ops/plan/drift.h"
 
 namespace cctl::ops {
 

@@ -1,4 +1,4 @@
-#include "ops/engine/renewals.h"
+#include "ops/engine/instance_repair.h"
 
 #include <algorithm>
 
@@ -7,8 +7,8 @@
 #include "ops/artifacts/release_source.h"
 #include "ops/artifacts/stage.h"
 #include "ops/data/data_presence.h"
+#include "ops/engine/execute_intent.h"
 #include "ops/engine/executor.h"
-#include "ops/engine/intents.h"
 #include "ops/plan/targets.h"
 #include "ops/rendering/deployed.h"
 #include "ops/rendering/render_context.h"

@@ -1,4 +1,4 @@
-#include "ops/engine/follow.h"
+#include "ops/engine/rendering_repair.h"
 
 #include <algorithm>
 

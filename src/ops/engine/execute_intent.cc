@@ -1,4 +1,4 @@
-#include "ops/engine/intents.h"
+#include "ops/engine/execute_intent.h"
 
 #include <algorithm>
 #include <deque>
