@@ -12,7 +12,7 @@ from check_ops import METHOD
 RESERVED = {
     r"\bspawn\(": r"os/spawn|launch/launcher",
     r"\b(v?fork|clone|waitpid|waitid|wait4)\(|\bSYS_(clone|wait)\w*":
-        r"os/spawn|launch/(child|keeper)|handover/anchor|container/children|install/\w+",
+        r"os/spawn|launch/(child|keeper)|handover/anchor|os/blocking_children|install/\w+",
     r"\b(runSubprocess|posix_spawnp?|popen|system)\(": r"install/\w+",
 }
 # All that decide/ may include. The standard C++ headers have no ".h".

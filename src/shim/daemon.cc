@@ -19,12 +19,12 @@
 #include "base/version.h"
 #include "model/core/host_paths.h"
 #include "shim/install/identity.h"
+#include "shim/os/default_user.h"
 #include "shim/os/proc.h"
 #include "shim/os/spawn.h"
 #include "shim/persist/lost_state.h"
 #include "shim/persist/permissions.h"
 #include "shim/records/client_sources.h"
-#include "shim/releases/default_user.h"
 #include "shim/storage/reinstalled.h"
 
 namespace cctl::shim {

@@ -11,7 +11,7 @@
 #include "shim/backup/error_lines.h"
 #include "shim/decide/redaction.h"
 #include "shim/decide/reports.h"
-#include "shim/launch/child.h"
+#include "shim/os/child.h"
 
 namespace cctl::shim {
 namespace {

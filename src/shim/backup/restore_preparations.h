@@ -4,7 +4,7 @@
 #include "protocol/backups.h"
 #include "shim/backup/restic.h"
 #include "shim/backup/scratch_dir.h"
-#include "shim/data/workers.h"
+#include "shim/os/workers.h"
 
 namespace cctl::shim {
 

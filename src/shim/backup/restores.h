@@ -8,7 +8,7 @@
 #include "protocol/generation_spec.h"
 #include "shim/backup/process.h"
 #include "shim/backup/restore_preparations.h"
-#include "shim/data/workers.h"
+#include "shim/os/workers.h"
 #include "shim/supervise/supervisor.h"
 
 namespace cctl::shim {

@@ -12,11 +12,11 @@
 #include "shim/backup/coverage.h"
 #include "shim/backup/host_tools.h"
 #include "shim/backup/load_check.h"
-#include "shim/container/netlink.h"
 #include "shim/container/processes.h"
 #include "shim/host.h"
 #include "shim/launch/container_plan.h"
 #include "shim/launch/host_plans.h"
+#include "shim/os/netlink.h"
 #include "shim/supervise/probe.h"
 
 namespace cctl::shim {

@@ -13,12 +13,12 @@
 
 #include "base/file.h"
 #include "shim/container/layout.h"
-#include "shim/container/netlink.h"
 #include "shim/container/network.h"
 #include "shim/container/udp_relay.h"
 #include "shim/forward/forwarder.h"
 #include "shim/forward/route.h"
 #include "shim/forward/tcp_options.h"
+#include "shim/os/netlink.h"
 #include "shim/os/socket_address.h"
 
 namespace cctl::shim {

@@ -12,7 +12,6 @@
 
 #include "base/file.h"
 #include "model/core/host_paths.h"
-#include "shim/container/children.h"
 #include "shim/container/inside.h"
 #include "shim/container/layer_note.h"
 #include "shim/container/layer_scan.h"
@@ -20,6 +19,7 @@
 #include "shim/container/processes.h"
 #include "shim/container/runner.h"
 #include "shim/launch/launcher.h"
+#include "shim/os/blocking_children.h"
 
 namespace cctl::shim {
 namespace {

@@ -12,7 +12,7 @@
 #include "base/split.h"
 #include "model/core/host_paths.h"
 #include "model/core/image_layout.h"
-#include "shim/container/children.h"
+#include "shim/os/blocking_children.h"
 
 namespace cctl::shim {
 namespace {

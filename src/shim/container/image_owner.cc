@@ -10,7 +10,7 @@
 
 #include "base/file.h"
 #include "model/core/host_paths.h"
-#include "shim/container/children.h"
+#include "shim/os/blocking_children.h"
 
 namespace cctl::shim {
 namespace {

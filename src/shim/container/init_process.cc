@@ -10,8 +10,8 @@
 #include <tuple>
 
 #include "model/core/host_paths.h"
-#include "shim/container/children.h"
 #include "shim/container/layout.h"
+#include "shim/os/blocking_children.h"
 
 namespace cctl::shim {
 namespace {

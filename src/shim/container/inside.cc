@@ -12,10 +12,10 @@
 #include <set>
 #include "base/file.h"
 #include "base/json.h"
-#include "shim/container/children.h"
 #include "shim/container/layout.h"
 #include "shim/container/processes.h"
 #include "shim/container/runner.h"
+#include "shim/os/blocking_children.h"
 #include "shim/os/proc.h"
 
 namespace cctl::shim {

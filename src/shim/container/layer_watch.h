@@ -6,8 +6,8 @@
 #include <string>
 
 #include "protocol/disks.h"
-#include "shim/data/workers.h"
 #include "shim/host.h"
+#include "shim/os/workers.h"
 
 namespace cctl::shim {
 

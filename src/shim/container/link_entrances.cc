@@ -14,11 +14,11 @@
 #include "base/split.h"
 #include "protocol/forwarder.h"
 #include "shim/container/layout.h"
-#include "shim/container/netlink.h"
 #include "shim/container/network.h"
 #include "shim/forward/message_channel.h"
 #include "shim/forward/tcp_options.h"
 #include "shim/links/forwarder_process.h"
+#include "shim/os/netlink.h"
 
 namespace cctl::shim {
 namespace {

@@ -9,7 +9,7 @@
 
 #include "base/file.h"
 #include "shim/container/layout.h"
-#include "shim/container/netlink.h"
+#include "shim/os/netlink.h"
 #include "shim/os/socket_address.h"
 
 namespace cctl::shim {

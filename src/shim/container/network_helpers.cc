@@ -8,13 +8,13 @@
 #include <tuple>
 
 #include "base/file.h"
-#include "shim/container/children.h"
 #include "shim/container/layout.h"
 #include "shim/container/name_files.h"
 #include "shim/container/network.h"
 #include "shim/container/outbound.h"
 #include "shim/container/uplink.h"
 #include "shim/forward/dialer.h"
+#include "shim/os/blocking_children.h"
 
 namespace cctl::shim {
 namespace {

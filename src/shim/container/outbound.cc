@@ -8,10 +8,10 @@
 
 #include "base/file.h"
 #include "base/split.h"
-#include "shim/container/children.h"
 #include "shim/container/layout.h"
 #include "shim/container/network.h"
-#include "shim/launch/child.h"
+#include "shim/os/blocking_children.h"
+#include "shim/os/child.h"
 
 namespace cctl::shim {
 namespace {

@@ -12,7 +12,6 @@
 
 #include "base/file.h"
 #include "shim/container/bundle.h"
-#include "shim/container/children.h"
 #include "shim/container/config_files.h"
 #include "shim/container/filesystems.h"
 #include "shim/container/init_process.h"
@@ -21,6 +20,7 @@
 #include "shim/container/network_helpers.h"
 #include "shim/container/previous_assets.h"
 #include "shim/container/read_only_mounts.h"
+#include "shim/os/blocking_children.h"
 #include "shim/os/spawn.h"
 
 namespace cctl::shim {

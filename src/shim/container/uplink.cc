@@ -8,11 +8,11 @@
 
 #include "base/digest.h"
 #include "base/file.h"
-#include "shim/container/children.h"
 #include "shim/container/layout.h"
-#include "shim/container/netlink.h"
 #include "shim/container/network.h"
 #include "shim/nat/host_setup.h"
+#include "shim/os/blocking_children.h"
+#include "shim/os/netlink.h"
 
 namespace cctl::shim {
 namespace {

@@ -2,7 +2,7 @@
 #pragma once
 
 #include "shim/control/router.h"
-#include "shim/data/workers.h"
+#include "shim/os/workers.h"
 
 namespace cctl::shim {
 

@@ -19,7 +19,7 @@
 #include "shim/install/user_unit.h"
 #include "shim/links/forwarder_process.h"
 #include "shim/logs/log_file.h"
-#include "shim/releases/default_user.h"
+#include "shim/os/default_user.h"
 
 namespace cctl::shim {
 namespace {

@@ -15,7 +15,7 @@
 
 #include "protocol/forwarder.h"
 #include "shim/forward/message_channel.h"
-#include "shim/launch/child.h"
+#include "shim/os/child.h"
 
 namespace cctl::shim {
 

@@ -11,9 +11,9 @@
 #include "base/file.h"
 #include "model/core/host_paths.h"
 #include "protocol/define.h"
-#include "shim/container/children.h"
-#include "shim/container/netlink.h"
 #include "shim/container/network.h"
+#include "shim/os/blocking_children.h"
+#include "shim/os/netlink.h"
 
 namespace cctl::shim {
 

@@ -1,8 +1,8 @@
 #include "shim/nat/keeper.h"
 
-#include "shim/container/netlink.h"
 #include "shim/launch/plan.h"
 #include "shim/nat/host_setup.h"
+#include "shim/os/netlink.h"
 
 namespace cctl::shim {
 namespace {

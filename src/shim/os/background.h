@@ -5,7 +5,7 @@
 #include <deque>
 #include <functional>
 
-#include "shim/launch/child.h"
+#include "shim/os/child.h"
 #include "shim/os/event_loop.h"
 
 namespace cctl::shim {

@@ -12,8 +12,8 @@
 #include <set>
 
 #include "base/file.h"
-#include "shim/container/netlink.h"
 #include "shim/os/accept_queue.h"
+#include "shim/os/netlink.h"
 #include "shim/os/proc.h"
 
 namespace cctl::shim {

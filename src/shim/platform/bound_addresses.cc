@@ -4,7 +4,7 @@
 
 #include "model/core/port_scope.h"
 #include "protocol/rendered_address.h"
-#include "shim/container/netlink.h"
+#include "shim/os/netlink.h"
 #include "shim/os/socket_address.h"
 
 namespace cctl::shim {

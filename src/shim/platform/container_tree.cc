@@ -11,12 +11,12 @@
 #include "protocol/generation_spec.h"
 #include "shim/container/layer_note.h"
 #include "shim/container/layout.h"
-#include "shim/container/netlink.h"
 #include "shim/container/network.h"
 #include "shim/container/processes.h"
 #include "shim/launch/container_plan.h"
 #include "shim/os/file_time.h"
 #include "shim/os/listener_owner.h"
+#include "shim/os/netlink.h"
 #include "shim/platform/host_tree.h"
 
 namespace cctl::shim {

@@ -9,8 +9,8 @@
 #include <csignal>
 #include <set>
 
-#include "shim/launch/child.h"
 #include "shim/launch/host_plans.h"
+#include "shim/os/child.h"
 #include "shim/os/connections.h"
 #include "shim/os/listener_owner.h"
 #include "shim/os/oom_kill.h"

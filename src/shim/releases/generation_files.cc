@@ -23,8 +23,8 @@
 #include "shim/data/own_account.h"
 #include "shim/data/volumes_mark.h"
 #include "shim/links/link_rules.h"
+#include "shim/os/default_user.h"
 #include "shim/os/spawn.h"
-#include "shim/releases/default_user.h"
 #include "shim/releases/release_manifest.h"
 #include "shim/storage/owners.h"
 

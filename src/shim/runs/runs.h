@@ -11,8 +11,8 @@
 
 #include "protocol/runs.h"
 #include "shim/host.h"
-#include "shim/launch/child.h"
 #include "shim/os/background.h"
+#include "shim/os/child.h"
 
 namespace cctl::shim {
 

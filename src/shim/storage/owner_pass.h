@@ -2,8 +2,8 @@
 #pragma once
 
 #include "protocol/generation_spec.h"
-#include "shim/data/workers.h"
 #include "shim/host.h"
+#include "shim/os/workers.h"
 
 namespace cctl::shim {
 

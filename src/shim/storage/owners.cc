@@ -13,7 +13,7 @@
 #include "shim/container/image_mount.h"
 #include "shim/container/image_user.h"
 #include "shim/data/entries.h"
-#include "shim/releases/default_user.h"
+#include "shim/os/default_user.h"
 #include "shim/storage/owner_rules.h"
 
 namespace cctl::shim {

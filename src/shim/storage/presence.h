@@ -3,7 +3,7 @@
 
 #include "protocol/data_copy.h"
 #include "protocol/generation_spec.h"
-#include "shim/data/workers.h"
+#include "shim/os/workers.h"
 #include "shim/storage/record.h"
 
 namespace cctl::shim {

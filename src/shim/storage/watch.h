@@ -7,7 +7,7 @@
 
 #include "base/fd.h"
 #include "protocol/disks.h"
-#include "shim/data/workers.h"
+#include "shim/os/workers.h"
 #include "shim/storage/record.h"
 
 namespace cctl::shim {

@@ -11,9 +11,9 @@
 #include <memory>
 
 #include "base/cancel.h"
-#include "shim/launch/child.h"
 #include "shim/launch/host_plans.h"
 #include "shim/launch/launcher.h"
+#include "shim/os/child.h"
 
 namespace cctl::shim {
 namespace {

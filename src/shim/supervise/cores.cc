@@ -15,7 +15,7 @@
 #include "base/file.h"
 #include "model/core/host_paths.h"
 #include "model/core/mapped_path.h"
-#include "shim/launch/child.h"
+#include "shim/os/child.h"
 #include "shim/releases/generation_files.h"
 #include "shim/releases/linked_release.h"
 #include "shim/supervise/collected_cores.h"

@@ -1,4 +1,4 @@
-#include "shim/releases/default_user.h"
+#include "shim/os/default_user.h"
 
 #include "model/core/route.h"
 

@@ -1,4 +1,4 @@
-#include "shim/launch/child.h"
+#include "shim/os/child.h"
 
 #include <poll.h>
 #include <sys/resource.h>

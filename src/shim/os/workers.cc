@@ -1,4 +1,4 @@
-#include "shim/data/workers.h"
+#include "shim/os/workers.h"
 
 #include <sys/mman.h>
 #include <unistd.h>

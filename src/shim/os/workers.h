@@ -7,7 +7,7 @@
 #include <string>
 
 #include "base/result.h"
-#include "shim/launch/child.h"
+#include "shim/os/child.h"
 
 namespace cctl::shim {
 

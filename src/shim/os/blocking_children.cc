@@ -1,4 +1,4 @@
-#include "shim/container/children.h"
+#include "shim/os/blocking_children.h"
 
 #include <fcntl.h>
 #include <sched.h>

@@ -1,4 +1,4 @@
-#include "shim/container/netlink.h"
+#include "shim/os/netlink.h"
 
 #include <arpa/inet.h>
 #include <linux/fib_rules.h>
