@@ -7,7 +7,6 @@
 #include "model/core/host_paths.h"
 #include "model/core/lasting_paths.h"
 #include "shim/backup/coverage.h"
-#include "shim/backup/disk_room.h"
 #include "shim/backup/restore_preparations.h"
 #include "shim/backup/sandbox.h"
 #include "shim/backup/scratch_instance.h"
@@ -16,6 +15,7 @@
 #include "shim/data/archive.h"
 #include "shim/decide/backup_rules.h"
 #include "shim/host.h"
+#include "shim/storage/disk_room.h"
 #include "shim/storage/mount_table.h"
 #include "shim/storage/survey.h"
 

@@ -12,9 +12,9 @@
 #include "shim/backup/undumped_files.h"
 #include "shim/data/disk_swap.h"
 #include "shim/data/entries.h"
-#include "shim/data/staging.h"
 #include "shim/storage/mount_table.h"
 #include "shim/storage/presence.h"
+#include "shim/storage/staging.h"
 #include "shim/storage/survey.h"
 
 namespace cctl::shim {

@@ -13,10 +13,10 @@
 #include "base/file.h"
 #include "base/json.h"
 #include "model/core/host_paths.h"
-#include "shim/backup/disk_room.h"
 #include "shim/backup/error_lines.h"
 #include "shim/launch/host_plans.h"
 #include "shim/runs/run_input.h"
+#include "shim/storage/disk_room.h"
 #include "shim/storage/mount_table.h"
 
 namespace cctl::shim {

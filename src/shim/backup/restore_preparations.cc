@@ -3,9 +3,9 @@
 #include <unistd.h>
 #include "base/file.h"
 #include "model/core/host_paths.h"
-#include "shim/backup/disk_room.h"
 #include "shim/backup/secret_marks.h"
 #include "shim/host.h"
+#include "shim/storage/disk_room.h"
 #include "shim/storage/mount_table.h"
 
 namespace cctl::shim {

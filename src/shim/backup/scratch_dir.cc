@@ -9,9 +9,9 @@
 #include "model/core/host_paths.h"
 #include "shim/container/layout.h"
 #include "shim/data/entries.h"
-#include "shim/data/staging.h"
 #include "shim/host.h"
 #include "shim/os/background.h"
+#include "shim/storage/staging.h"
 
 namespace cctl::shim {
 namespace {

@@ -7,10 +7,10 @@
 
 #include "base/digest.h"
 #include "base/file.h"
-#include "shim/backup/disk_room.h"
 #include "shim/backup/sqlite_idle_copy.h"
 #include "shim/backup/sqlite_jail.h"
 #include "shim/data/entries.h"
+#include "shim/storage/disk_room.h"
 
 namespace cctl::shim {
 namespace {

@@ -14,14 +14,14 @@
 #include "base/append.h"
 #include "base/file.h"
 #include "model/core/host_paths.h"
-#include "shim/container/image_mount.h"
-#include "shim/container/image_owner.h"
-#include "shim/container/image_user.h"
 #include "shim/container/layer_seed.h"
 #include "shim/container/layout.h"
 #include "shim/data/archive.h"
 #include "shim/data/disk_swap.h"
 #include "shim/data/entries.h"
+#include "shim/image/image_mount.h"
+#include "shim/image/image_owner.h"
+#include "shim/image/image_user.h"
 
 namespace cctl::shim {
 namespace {

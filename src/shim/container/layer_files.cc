@@ -7,11 +7,11 @@
 #include "base/split.h"
 #include "model/core/host_paths.h"
 #include "model/core/utf8.h"
-#include "shim/backup/disk_room.h"
 #include "shim/container/layer_note.h"
 #include "shim/container/layer_scan.h"
 #include "shim/container/layout.h"
 #include "shim/data/entries.h"
+#include "shim/storage/disk_room.h"
 
 namespace cctl::shim {
 namespace {

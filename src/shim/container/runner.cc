@@ -12,7 +12,6 @@
 
 #include "base/file.h"
 #include "shim/container/bundle.h"
-#include "shim/container/config_files.h"
 #include "shim/container/filesystems.h"
 #include "shim/container/init_process.h"
 #include "shim/container/layout.h"
@@ -22,6 +21,7 @@
 #include "shim/container/read_only_mounts.h"
 #include "shim/os/blocking_children.h"
 #include "shim/os/spawn.h"
+#include "shim/releases/container_config.h"
 
 namespace cctl::shim {
 namespace {

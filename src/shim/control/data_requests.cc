@@ -18,12 +18,12 @@
 #include "shim/data/disk_swap.h"
 #include "shim/data/frame_compression.h"
 #include "shim/data/own_account.h"
-#include "shim/data/staging.h"
 #include "shim/data/volumes_mark.h"
 #include "shim/host.h"
 #include "shim/runs/in_progress.h"
 #include "shim/storage/presence.h"
 #include "shim/storage/room.h"
+#include "shim/storage/staging.h"
 #include "shim/supervise/guests.h"
 #include "shim/supervise/supervisor.h"
 

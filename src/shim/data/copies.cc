@@ -8,9 +8,9 @@
 #include "shim/container/layer_seed.h"
 #include "shim/data/archive.h"
 #include "shim/data/lasting_files.h"
-#include "shim/data/staging.h"
 #include "shim/data/volumes_mark.h"
 #include "shim/storage/presence.h"
+#include "shim/storage/staging.h"
 
 namespace cctl::shim {
 namespace {

@@ -12,8 +12,6 @@
 #include "model/render/links.h"
 #include "protocol/containers.h"
 #include "protocol/generation_spec.h"
-#include "shim/container/image_mount.h"
-#include "shim/container/image_root.h"
 #include "shim/container/init_process.h"
 #include "shim/container/layer_files.h"
 #include "shim/container/layer_note.h"
@@ -24,10 +22,12 @@
 #include "shim/container/order.h"
 #include "shim/decide/guest_rules.h"
 #include "shim/host.h"
+#include "shim/image/image_mount.h"
 #include "shim/launch/host_plans.h"
 #include "shim/nat/host_setup.h"
 #include "shim/os/addresses.h"
 #include "shim/os/proc.h"
+#include "shim/releases/image_root.h"
 
 namespace cctl::shim {
 namespace {

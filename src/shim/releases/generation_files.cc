@@ -19,12 +19,12 @@
 #include "model/core/names.h"
 #include "model/core/tmp_dir_path.h"
 #include "protocol/tmp_dir.h"
-#include "shim/container/config_files.h"
 #include "shim/data/own_account.h"
 #include "shim/data/volumes_mark.h"
 #include "shim/links/link_rules.h"
 #include "shim/os/default_user.h"
 #include "shim/os/spawn.h"
+#include "shim/releases/container_config.h"
 #include "shim/releases/release_manifest.h"
 #include "shim/storage/owners.h"
 

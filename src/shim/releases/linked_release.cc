@@ -10,11 +10,11 @@
 
 #include "base/file.h"
 #include "model/core/host_paths.h"
-#include "shim/container/image_root.h"
 #include "shim/decide/guest_rules.h"
 #include "shim/os/shared_number.h"
 #include "shim/releases/fingerprint.h"
 #include "shim/releases/generation_files.h"
+#include "shim/releases/image_root.h"
 
 namespace cctl::shim {
 namespace {

@@ -11,9 +11,9 @@
 #include "base/tree_cursor.h"
 #include "model/core/host_paths.h"
 #include "model/core/image_layout.h"
-#include "shim/container/image_content.h"
-#include "shim/container/image_mount.h"
+#include "shim/image/image_mount.h"
 #include "shim/releases/fingerprint.h"
+#include "shim/releases/image_content.h"
 
 namespace cctl::shim {
 namespace {

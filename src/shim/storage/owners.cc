@@ -10,9 +10,9 @@
 #include "base/file.h"
 #include "model/core/auto_account.h"
 #include "model/core/host_paths.h"
-#include "shim/container/image_mount.h"
-#include "shim/container/image_user.h"
 #include "shim/data/entries.h"
+#include "shim/image/image_mount.h"
+#include "shim/image/image_user.h"
 #include "shim/os/default_user.h"
 #include "shim/storage/owner_rules.h"
 

@@ -5,9 +5,9 @@
 
 #include "base/json.h"
 #include "shim/container/bundle.h"
-#include "shim/container/image_user.h"
 #include "shim/container/name_files.h"
 #include "shim/container/read_only_mounts.h"
+#include "shim/image/image_user.h"
 
 namespace cctl::shim {
 namespace {

@@ -1,4 +1,4 @@
-#include "shim/container/image_content.h"
+#include "shim/releases/image_content.h"
 
 #include <fcntl.h>
 #include <sys/sendfile.h>
@@ -13,7 +13,7 @@
 #include "base/digest.h"
 #include "base/file.h"
 #include "model/core/host_paths.h"
-#include "shim/container/image_mount.h"
+#include "shim/image/image_mount.h"
 
 namespace cctl::shim {
 namespace {

@@ -1,4 +1,4 @@
-#include "shim/container/image_owner.h"
+#include "shim/image/image_owner.h"
 
 #include <fcntl.h>
 #include <sys/mount.h>

@@ -1,4 +1,4 @@
-#include "shim/container/image_user.h"
+#include "shim/image/image_user.h"
 
 #include <fmt/ranges.h>
 

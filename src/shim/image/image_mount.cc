@@ -1,4 +1,4 @@
-#include "shim/container/image_mount.h"
+#include "shim/image/image_mount.h"
 
 #include <sched.h>
 #include <sys/mount.h>

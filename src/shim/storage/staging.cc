@@ -1,4 +1,4 @@
-#include "shim/data/staging.h"
+#include "shim/storage/staging.h"
 
 #include <fcntl.h>
 #include <sys/stat.h>

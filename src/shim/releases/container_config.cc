@@ -1,4 +1,4 @@
-#include "shim/container/config_files.h"
+#include "shim/releases/container_config.h"
 
 #include <fcntl.h>
 #include <sys/stat.h>

@@ -1,4 +1,4 @@
-#include "shim/backup/disk_room.h"
+#include "shim/storage/disk_room.h"
 
 #include <sys/stat.h>
 #include <sys/statvfs.h>

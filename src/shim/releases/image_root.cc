@@ -1,4 +1,4 @@
-#include "shim/container/image_root.h"
+#include "shim/releases/image_root.h"
 
 #include <fcntl.h>
 #include <sys/file.h>
@@ -14,9 +14,9 @@
 #include "base/file.h"
 #include "model/core/host_paths.h"
 #include "model/core/image_layout.h"
-#include "shim/container/image_content.h"
-#include "shim/container/image_mount.h"
 #include "shim/data/entries.h"
+#include "shim/image/image_mount.h"
+#include "shim/releases/image_content.h"
 #include "shim/releases/inode_room.h"
 
 namespace cctl::shim {
