@@ -24,8 +24,8 @@
 #include "shim/os/spawn.h"
 #include "shim/persist/lost_state.h"
 #include "shim/persist/permissions.h"
+#include "shim/prepare/reinstalled.h"
 #include "shim/records/client_sources.h"
-#include "shim/storage/reinstalled.h"
 
 namespace cctl::shim {
 namespace {

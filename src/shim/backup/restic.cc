@@ -14,7 +14,7 @@
 #include "base/json.h"
 #include "model/core/host_paths.h"
 #include "shim/backup/error_lines.h"
-#include "shim/launch/host_plans.h"
+#include "shim/prepare/host_plans.h"
 #include "shim/runs/run_input.h"
 #include "shim/storage/disk_room.h"
 #include "shim/storage/mount_table.h"

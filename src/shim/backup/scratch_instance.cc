@@ -14,9 +14,9 @@
 #include "shim/backup/load_check.h"
 #include "shim/container/processes.h"
 #include "shim/host.h"
-#include "shim/launch/container_plan.h"
-#include "shim/launch/host_plans.h"
 #include "shim/os/netlink.h"
+#include "shim/prepare/container_plan.h"
+#include "shim/prepare/host_plans.h"
 #include "shim/supervise/probe.h"
 
 namespace cctl::shim {

@@ -16,7 +16,7 @@
 #include "shim/backup/process.h"
 #include "shim/container/layout.h"
 #include "shim/data/entries.h"
-#include "shim/launch/host_plans.h"
+#include "shim/prepare/host_plans.h"
 
 namespace cctl::shim {
 namespace {

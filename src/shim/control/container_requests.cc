@@ -8,9 +8,9 @@
 #include "shim/container/network_trial.h"
 #include "shim/host.h"
 #include "shim/launch/command.h"
-#include "shim/launch/container_plan.h"
 #include "shim/nat/host_setup.h"
 #include "shim/nat/keeper.h"
+#include "shim/prepare/container_plan.h"
 
 namespace cctl::shim {
 namespace {

@@ -14,7 +14,7 @@
 #include "shim/logs/past_secrets.h"
 #include "shim/os/connections.h"
 #include "shim/os/nss.h"
-#include "shim/storage/owner_pass.h"
+#include "shim/prepare/owner_pass.h"
 #include "shim/storage/presence.h"
 #include "shim/supervise/cores.h"
 #include "shim/supervise/supervisor.h"

@@ -8,8 +8,8 @@
 
 #include "base/split.h"
 #include "shim/decide/reports.h"
-#include "shim/launch/host_plans.h"
 #include "shim/os/child.h"
+#include "shim/prepare/host_plans.h"
 
 namespace cctl::shim {
 namespace {

@@ -12,9 +12,9 @@
 
 #include "base/file.h"
 #include "model/core/utf8.h"
-#include "shim/launch/host_plans.h"
 #include "shim/launch/launcher.h"
 #include "shim/launch/plan.h"
+#include "shim/prepare/host_plans.h"
 
 namespace cctl::shim {
 namespace {

@@ -4,9 +4,9 @@
 #include "model/core/host_paths.h"
 #include "model/core/tmp_dir_path.h"
 #include "protocol/generation_spec.h"
-#include "shim/launch/host_plans.h"
+#include "shim/prepare/host_plans.h"
+#include "shim/prepare/linked_release.h"
 #include "shim/releases/generation_files.h"
-#include "shim/releases/linked_release.h"
 
 namespace cctl::shim {
 namespace {

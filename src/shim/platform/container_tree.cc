@@ -13,11 +13,11 @@
 #include "shim/container/layout.h"
 #include "shim/container/network.h"
 #include "shim/container/processes.h"
-#include "shim/launch/container_plan.h"
 #include "shim/os/file_time.h"
 #include "shim/os/listener_owner.h"
 #include "shim/os/netlink.h"
 #include "shim/platform/host_tree.h"
+#include "shim/prepare/container_plan.h"
 
 namespace cctl::shim {
 namespace {

@@ -9,7 +9,6 @@
 #include <csignal>
 #include <set>
 
-#include "shim/launch/host_plans.h"
 #include "shim/os/child.h"
 #include "shim/os/connections.h"
 #include "shim/os/listener_owner.h"
@@ -18,6 +17,7 @@
 #include "shim/os/signal_state.h"
 #include "shim/platform/generation_output.h"
 #include "shim/platform/tree_members.h"
+#include "shim/prepare/host_plans.h"
 #include "shim/releases/generation_files.h"
 #include "shim/supervise/collected_cores.h"
 #include "shim/supervise/crash_files.h"

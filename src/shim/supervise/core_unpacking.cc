@@ -11,9 +11,9 @@
 #include <memory>
 
 #include "base/cancel.h"
-#include "shim/launch/host_plans.h"
 #include "shim/launch/launcher.h"
 #include "shim/os/child.h"
+#include "shim/prepare/host_plans.h"
 
 namespace cctl::shim {
 namespace {

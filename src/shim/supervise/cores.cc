@@ -16,8 +16,8 @@
 #include "model/core/host_paths.h"
 #include "model/core/mapped_path.h"
 #include "shim/os/child.h"
+#include "shim/prepare/linked_release.h"
 #include "shim/releases/generation_files.h"
-#include "shim/releases/linked_release.h"
 #include "shim/supervise/collected_cores.h"
 #include "shim/supervise/crash_files.h"
 

@@ -23,8 +23,8 @@
 #include "shim/os/proc.h"
 #include "shim/os/signal_state.h"
 #include "shim/os/user_rights.h"
+#include "shim/prepare/linked_release.h"
 #include "shim/releases/generation_files.h"
-#include "shim/releases/linked_release.h"
 
 namespace cctl::shim {
 namespace {

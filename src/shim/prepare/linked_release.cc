@@ -1,4 +1,4 @@
-#include "shim/releases/linked_release.h"
+#include "shim/prepare/linked_release.h"
 
 #include <fcntl.h>
 #include <sys/stat.h>

@@ -1,4 +1,4 @@
-#include "shim/launch/host_plans.h"
+#include "shim/prepare/host_plans.h"
 
 #include <sys/stat.h>
 #include <unistd.h>
@@ -8,9 +8,9 @@
 #include "model/core/capabilities.h"
 #include "protocol/generation_spec.h"
 #include "shim/host.h"
-#include "shim/launch/container_plan.h"
+#include "shim/prepare/container_plan.h"
+#include "shim/prepare/linked_release.h"
 #include "shim/releases/generation_files.h"
-#include "shim/releases/linked_release.h"
 
 namespace cctl::shim {
 namespace {

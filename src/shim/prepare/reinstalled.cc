@@ -1,4 +1,4 @@
-#include "shim/storage/reinstalled.h"
+#include "shim/prepare/reinstalled.h"
 
 #include <sys/stat.h>
 #include <unistd.h>

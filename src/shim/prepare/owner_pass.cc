@@ -1,8 +1,8 @@
-#include "shim/storage/owner_pass.h"
+#include "shim/prepare/owner_pass.h"
 
 #include <unistd.h>
 
-#include "shim/launch/container_plan.h"
+#include "shim/prepare/container_plan.h"
 #include "shim/releases/generation_files.h"
 #include "shim/storage/owners.h"
 

@@ -1,4 +1,4 @@
-#include "shim/launch/container_plan.h"
+#include "shim/prepare/container_plan.h"
 
 #include <unistd.h>
 
@@ -23,10 +23,10 @@
 #include "shim/decide/guest_rules.h"
 #include "shim/host.h"
 #include "shim/image/image_mount.h"
-#include "shim/launch/host_plans.h"
 #include "shim/nat/host_setup.h"
 #include "shim/os/addresses.h"
 #include "shim/os/proc.h"
+#include "shim/prepare/host_plans.h"
 #include "shim/releases/image_root.h"
 
 namespace cctl::shim {
