@@ -1,4 +1,4 @@
-#include "shim/data/copies.h"
+#include "shim/control/data_copies.h"
 
 #include <algorithm>
 #include "base/file.h"

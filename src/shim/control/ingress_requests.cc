@@ -1,11 +1,11 @@
-#include "shim/ingress/ingress.h"
+#include "shim/control/ingress_requests.h"
 
 #include <algorithm>
 #include <nlohmann/json.hpp>
 
 #include "model/core/host_paths.h"
 #include "model/core/route.h"
-#include "shim/ingress/page_visit.h"
+#include "shim/control/page_visit.h"
 #include "shim/os/sealed_file.h"
 #include "shim/supervise/supervisor.h"
 

@@ -1,4 +1,4 @@
-#include "shim/ingress/page_visit.h"
+#include "shim/control/page_visit.h"
 
 #include <sys/socket.h>
 #include <sys/un.h>
