@@ -16,7 +16,7 @@ RESERVED = {
     r"\b(runSubprocess|posix_spawnp?|popen|system)\(": r"install/\w+",
 }
 # All that decide/ may include. The standard C++ headers have no ".h".
-PURE = re.compile(r"\w+|(protocol|model|shim/decide)/.*|shim/(persist/records|launch/purpose)\.h"
+PURE = re.compile(r"\w+|(protocol|model|shim/decide)/.*|shim/(persist/records|decide/purpose)\.h"
                   r"|base/(clock|result|split|text|time_zone)\.h")
 ONE_FILE_PER_CLASS = ("decide/", "launch/", "platform/", "supervise/")
 

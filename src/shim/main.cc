@@ -19,12 +19,12 @@
 #include "shim/control/relay.h"
 #include "shim/daemon.h"
 #include "shim/forward/forwarder.h"
+#include "shim/forward/forwarder_process.h"
 #include "shim/handover/anchor.h"
 #include "shim/install/host_address.h"
 #include "shim/install/identity.h"
 #include "shim/install/install.h"
 #include "shim/launch/keeper.h"
-#include "shim/links/forwarder_process.h"
 #include "shim/nat/host_setup.h"
 #include "shim/os/spawn.h"
 

@@ -15,9 +15,9 @@
 #include "protocol/forwarder.h"
 #include "shim/container/layout.h"
 #include "shim/container/network.h"
+#include "shim/forward/forwarder_process.h"
 #include "shim/forward/message_channel.h"
 #include "shim/forward/tcp_options.h"
-#include "shim/links/forwarder_process.h"
 #include "shim/os/netlink.h"
 
 namespace cctl::shim {

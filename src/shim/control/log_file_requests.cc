@@ -6,8 +6,8 @@
 
 #include "model/core/host_paths.h"
 #include "model/core/names.h"
-#include "shim/control/log_file_reader.h"
 #include "shim/host.h"
+#include "shim/logs/log_file_reader.h"
 
 namespace cctl::shim {
 namespace {

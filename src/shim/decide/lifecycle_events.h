@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "protocol/events.h"
-#include "shim/launch/purpose.h"
+#include "shim/decide/purpose.h"
 #include "shim/persist/records.h"
 
 namespace cctl::shim {

@@ -11,7 +11,7 @@
 #include <vector>
 
 #include "shim/discovery/names.h"
-#include "shim/discovery/recent_lookups.h"
+#include "shim/records/recent_lookups.h"
 #include "shim/records/records.h"
 
 namespace cctl::shim {

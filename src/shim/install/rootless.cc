@@ -13,11 +13,11 @@
 #include "protocol/forwarder.h"
 #include "protocol/messages.h"
 #include "shim/control/control_client.h"
+#include "shim/forward/forwarder_process.h"
 #include "shim/forward/message_channel.h"
 #include "shim/install/boot_hook.h"
 #include "shim/install/identity.h"
 #include "shim/install/user_unit.h"
-#include "shim/links/forwarder_process.h"
 #include "shim/logs/log_file.h"
 #include "shim/os/default_user.h"
 

@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "shim/decide/generation_id.h"
-#include "shim/launch/purpose.h"
+#include "shim/decide/purpose.h"
 #include "shim/os/cgroup.h"
 #include "shim/os/spawn.h"
 #include "shim/releases/release_manifest.h"

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "shim/links/forwarder_process.h"
+#include "shim/forward/forwarder_process.h"
 
 namespace cctl::shim {
 namespace {

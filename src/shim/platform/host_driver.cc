@@ -5,13 +5,13 @@
 #include <csignal>
 
 #include "base/cancel.h"
-#include "shim/container/sweeper.h"
 #include "shim/os/proc.h"
 #include "shim/os/process_tag.h"
 #include "shim/platform/config_check.h"
 #include "shim/platform/container_tree.h"
 #include "shim/platform/host_tree.h"
 #include "shim/platform/preparation.h"
+#include "shim/platform/sweeper.h"
 #include "shim/releases/generation_files.h"
 
 namespace cctl::shim {

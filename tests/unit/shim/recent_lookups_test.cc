@@ -1,4 +1,4 @@
-#include "shim/discovery/recent_lookups.h"
+#include "shim/records/recent_lookups.h"
 
 #include <doctest/doctest.h>
 #include <unistd.h>

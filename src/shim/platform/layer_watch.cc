@@ -1,4 +1,4 @@
-#include "shim/container/layer_watch.h"
+#include "shim/platform/layer_watch.h"
 
 #include <fcntl.h>
 #include <unistd.h>

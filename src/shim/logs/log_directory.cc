@@ -1,4 +1,4 @@
-#include "shim/control/log_directory.h"
+#include "shim/logs/log_directory.h"
 
 #include <dirent.h>
 #include <fcntl.h>

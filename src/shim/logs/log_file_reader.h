@@ -7,8 +7,8 @@
 #include <string>
 
 #include "protocol/log_files.h"
-#include "shim/control/log_directory.h"
 #include "shim/logs/log_archive.h"
+#include "shim/logs/log_directory.h"
 #include "shim/logs/log_filter.h"
 
 namespace cctl::shim {

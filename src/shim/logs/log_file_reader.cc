@@ -1,4 +1,4 @@
-#include "shim/control/log_file_reader.h"
+#include "shim/logs/log_file_reader.h"
 
 #include <fcntl.h>
 #include <unistd.h>

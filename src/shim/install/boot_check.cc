@@ -1,4 +1,4 @@
-#include "shim/control/boot_check.h"
+#include "shim/install/boot_check.h"
 
 #include <unistd.h>
 

@@ -6,10 +6,10 @@
 #include <string>
 #include <vector>
 
-#include "shim/container/layer_watch.h"
 #include "shim/host.h"
 #include "shim/nat/keeper.h"
 #include "shim/os/background.h"
+#include "shim/platform/layer_watch.h"
 
 namespace cctl::shim {
 

@@ -1,4 +1,4 @@
-#include "shim/links/forwarder_process.h"
+#include "shim/forward/forwarder_process.h"
 
 #include <fcntl.h>
 #include <sys/socket.h>

@@ -1,4 +1,4 @@
-#include "shim/container/unused_trees.h"
+#include "shim/platform/unused_trees.h"
 
 #include <sys/stat.h>
 

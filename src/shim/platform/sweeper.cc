@@ -1,4 +1,4 @@
-#include "shim/container/sweeper.h"
+#include "shim/platform/sweeper.h"
 
 #include <unistd.h>
 
@@ -10,7 +10,7 @@
 #include "shim/container/layer_scan.h"
 #include "shim/container/layout.h"
 #include "shim/container/processes.h"
-#include "shim/container/unused_trees.h"
+#include "shim/platform/unused_trees.h"
 
 namespace cctl::shim {
 namespace {
