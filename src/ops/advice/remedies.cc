@@ -8,7 +8,6 @@
 #include "model/config/master_service.h"
 #include "model/config/spec.h"
 #include "ops/core/lost_instances.h"
-#include "ops/plan/ownership.h"
 
 namespace cctl::ops {
 namespace {

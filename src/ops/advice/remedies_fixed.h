@@ -7,6 +7,10 @@
 
 namespace cctl::ops {
 
+// For every message that suggests --without-data.
+constexpr std::string_view kWhatIsLost =
+    "all that it has stored there is then lost, and it starts empty or with an outdated copy";
+
 enum class Remedy {
   kReadLogs,
   kSeeDependency,

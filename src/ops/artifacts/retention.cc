@@ -2,7 +2,6 @@
 
 #include <algorithm>
 
-#include "ops/commands/prune.h"
 #include "ops/core/command_snapshot.h"
 #include "ops/core/probe.h"
 #include "protocol/host_room.h"
@@ -105,6 +104,31 @@ Result<Desired> pruneToRetained(const Effects& effects, const std::vector<HostNa
 }
 
 }  // namespace
+
+std::set<std::string> versionsToKeep(const Desired& desired, const std::vector<std::string>& local,
+                                     size_t keep) {
+  std::set<std::string> kept;
+  const auto add = [&](const std::string& version) {
+    if (!version.empty()) kept.insert(version);
+  };
+  add(desired.version);
+  add(desired.rolling_to);
+  add(desired.last_good);
+  // One is what runs; the one to go back to stays even when told to keep none.
+  const size_t good = std::min(desired.good.size(), std::max<size_t>(keep, 2));
+  for (size_t i = 0; i < good; ++i) add(desired.good[i].version);
+  for (const GoodSpec& one : desired.good)
+    if (desired.changes.last && desired.changes.last->replaced == one.spec) add(one.version);
+  for (size_t i = local.size() - std::min(keep, local.size()); i < local.size(); ++i) add(local[i]);
+  return kept;
+}
+
+std::vector<std::string> specsToKeep(const Desired& desired) {
+  std::vector<std::string> specs = {desired.spec_digest};
+  if (desired.targets.open) specs.push_back(desired.targets.open->target.spec);
+  for (const GoodSpec& good : desired.good) specs.push_back(good.spec);
+  return specs;
+}
 
 std::set<std::string> versionsToRetain(const Desired& desired,
                                        const std::vector<HostedRelease>& hosted, size_t keep) {

@@ -10,6 +10,14 @@
 
 namespace cctl::ops {
 
+// Pure. What stays whatever its age: wanted, rolling out, the newest good ones, the newest of the
+// local store (`local` oldest first).
+std::set<std::string> versionsToKeep(const Desired& desired, const std::vector<std::string>& local,
+                                     size_t keep);
+
+// Pure. The digests of the specs that run, that are rolling out, or that a rollback may need.
+std::vector<std::string> specsToKeep(const Desired& desired);
+
 // Pure. What `release prune` keeps, and all that has arrived after the deployed release, because a
 // pipeline may be about to deploy it. `hosted` is in the order of arrival.
 std::set<std::string> versionsToRetain(const Desired& desired,

@@ -4,6 +4,7 @@
 
 #include "base/text.h"
 #include "model/core/lasting_paths.h"
+#include "ops/advice/remedies_fixed.h"
 #include "ops/backup/restore_plan.h"
 #include "ops/data/storage_warnings.h"
 #include "ops/plan/degraded_warning.h"

@@ -15,7 +15,6 @@
 #include "ops/change/origin.h"
 #include "ops/change/rotated_secrets.h"
 #include "ops/change/storage_edits.h"
-#include "ops/commands/retire.h"
 #include "ops/core/contacts.h"
 #include "ops/data/data_copy.h"
 #include "ops/data/data_presence.h"
@@ -82,7 +81,7 @@ Result<Seen> observePlacements(Operation& operation, const Wanted& wanted) {
 // Unlike `retire`, it is rolled back if a host or a dependent service fails.
 Result<SeenPlan> observeRemoval(Operation& operation, const Wanted& all,
                                 const WantedService& wanted) {
-  CCTL_TRY(Intent intent, removalOf(operation, {wanted.options, wanted.service}));
+  CCTL_TRY(Intent intent, removalOf(operation, wanted.service, wanted.options));
   intent.limits = {intent.limits.skipped, intent.limits.skipped.size()};
   CCTL_TRY(Planned planned, planIntent(operation, std::move(intent)));
   CCTL_CHECK(warnOfUndoing(operation, wanted.service, {}, all.settings));

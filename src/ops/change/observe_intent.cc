@@ -14,10 +14,12 @@
 #include "ops/core/contacts.h"
 #include "ops/core/observe.h"
 #include "ops/data/data_copy.h"
+#include "ops/engine/execute_intent.h"
 #include "ops/placement/host_sizes.h"
 #include "ops/placement/scaling.h"
 #include "ops/plan/desired_edits.h"
 #include "ops/plan/targets.h"
+#include "ops/rendering/deployed.h"
 #include "ops/rendering/render_context.h"
 
 namespace cctl::ops {
@@ -317,6 +319,18 @@ Result<SeenPlacement> observeIntent(Operation& operation, const WantedService& w
                        placement.before,
                        {targets.begin(), targets.end()},
                        {hosts.begin(), hosts.end()}};
+}
+
+Result<Intent> removalOf(Operation& operation, const ServiceName& service,
+                         const ChangeOptions& options) {
+  CCTL_TRY(const Snapshot known, readService(operation, service));
+  const std::vector<HostName> hosts = hostsWithInstances(operation.inventory(), known);
+  operation.fleet.begin(hosts, Need::kShim);
+  CCTL_TRY(const ConcernedHosts usable, awaitConcerned(operation, hosts, options.mayMiss()));
+  Intent intent{Action::kRemove, plainSetting(operation, service)};
+  intent.hosts = namesOf(usable.connected);
+  intent.limits.skipped = usable.skipped;
+  return intent;
 }
 
 }  // namespace cctl::ops

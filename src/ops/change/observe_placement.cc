@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include "base/append.h"
+#include "ops/advice/remedies_fixed.h"
 #include "ops/artifacts/specs.h"
 #include "ops/core/recent_reads.h"
 #include "ops/data/data_copy.h"

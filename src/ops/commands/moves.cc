@@ -7,6 +7,7 @@
 #include "ops/advice/refusals.h"
 #include "ops/change/carry_out.h"
 #include "ops/change/decide.h"
+#include "ops/core/new_record.h"
 #include "ops/core/observe.h"
 #include "ops/engine/reconcile.h"
 #include "ops/placement/host_sizes.h"

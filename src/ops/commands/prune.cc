@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "ops/artifacts/retention.h"
 #include "ops/effects/effects.h"
 #include "ops/engine/transaction.h"
 #include "protocol/releases.h"
@@ -100,31 +101,6 @@ Result<void> pruneAll(Operation& operation, const PruneRequest& request,
 }
 
 }  // namespace
-
-std::set<std::string> versionsToKeep(const Desired& desired, const std::vector<std::string>& local,
-                                     size_t keep) {
-  std::set<std::string> kept;
-  const auto add = [&](const std::string& version) {
-    if (!version.empty()) kept.insert(version);
-  };
-  add(desired.version);
-  add(desired.rolling_to);
-  add(desired.last_good);
-  // One is what runs; the one to go back to stays even when told to keep none.
-  const size_t good = std::min(desired.good.size(), std::max<size_t>(keep, 2));
-  for (size_t i = 0; i < good; ++i) add(desired.good[i].version);
-  for (const GoodSpec& one : desired.good)
-    if (desired.changes.last && desired.changes.last->replaced == one.spec) add(one.version);
-  for (size_t i = local.size() - std::min(keep, local.size()); i < local.size(); ++i) add(local[i]);
-  return kept;
-}
-
-std::vector<std::string> specsToKeep(const Desired& desired) {
-  std::vector<std::string> specs = {desired.spec_digest};
-  if (desired.targets.open) specs.push_back(desired.targets.open->target.spec);
-  for (const GoodSpec& good : desired.good) specs.push_back(good.spec);
-  return specs;
-}
 
 Result<PruneOutcome> prune(Operation& operation, const PruneRequest& request) {
   operation.fleet.begin(allHosts(operation.inventory()), Need::kPlaced);

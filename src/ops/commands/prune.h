@@ -29,14 +29,6 @@ struct PruneOutcome {
   HostErrors missed;  // not pruned, or not wholly; while there are any, neither is the local store
 };
 
-// Pure. What stays whatever its age: wanted, rolling out, the newest good ones, the newest of the
-// local store (`local` oldest first).
-std::set<std::string> versionsToKeep(const Desired& desired, const std::vector<std::string>& local,
-                                     size_t keep);
-
-// Pure. The digests of the specs that run, that are rolling out, or that a rollback may need.
-std::vector<std::string> specsToKeep(const Desired& desired);
-
 // Never what runs anywhere, is good to go back to, or has cores: hosts look themselves, at the
 // moment they remove.
 [[nodiscard]] Result<PruneOutcome> prune(Operation& operation, const PruneRequest& request);

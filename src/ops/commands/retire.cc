@@ -1,6 +1,7 @@
 #include "ops/commands/retire.h"
 
 #include "ops/change/finish.h"
+#include "ops/change/observe_intent.h"
 #include "ops/core/observe.h"
 #include "ops/engine/execute_intent.h"
 #include "ops/engine/predictions.h"
@@ -82,21 +83,10 @@ Result<RetireView> examineRetire(Operation& operation, const ServiceName& servic
       std::move(borrowing), guestsOf(all, service)};
 }
 
-Result<Intent> removalOf(Operation& operation, const RetireRequest& request) {
-  CCTL_TRY(const Snapshot known, readService(operation, request.service));
-  const std::vector<HostName> hosts = hostsWithInstances(operation.inventory(), known);
-  operation.fleet.begin(hosts, Need::kShim);
-  CCTL_TRY(const ConcernedHosts usable, awaitConcerned(operation, hosts, request.mayMiss()));
-  Intent intent{Action::kRemove, plainSetting(operation, request.service)};
-  intent.hosts = namesOf(usable.connected);
-  intent.limits.skipped = usable.skipped;
-  return intent;
-}
-
 Result<RetireOutcome> retire(Operation& operation, const RetireRequest& request) {
   const Timer timer(operation.runtime());
   operation.fleet.begin(allHosts(operation.inventory()), Need::kStarted);
-  CCTL_TRY(Intent intent, removalOf(operation, request));
+  CCTL_TRY(Intent intent, removalOf(operation, request.service, request));
   // It goes as far as it can, on every host.
   intent.hosts.clear();
   intent.other_hosts = allHosts(operation.inventory());

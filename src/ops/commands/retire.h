@@ -36,9 +36,6 @@ struct RetireOutcome : ChangeOutcome {
   HostErrors failed;            // hosts that did not do it
 };
 
-// Connects to the hosts that have instances of the service, for `retire` and `apply`.
-[[nodiscard]] Result<Intent> removalOf(Operation& operation, const RetireRequest& request);
-
 // Withdraws the endpoints and reconfigures dependent services; drains; removes the instances from
 // every host; deletes `desired/S` and `endpoints/S`. Each step can be done again: after a kill at
 // any moment the same command finishes it. What is left on hosts that were out of reach stays in

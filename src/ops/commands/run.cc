@@ -8,6 +8,7 @@
 #include "ops/artifacts/release_source.h"
 #include "ops/artifacts/stage.h"
 #include "ops/core/contacts.h"
+#include "ops/core/new_record.h"
 #include "ops/core/probe.h"
 #include "ops/data/data_presence.h"
 #include "ops/engine/change.h"

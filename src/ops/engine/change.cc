@@ -1,6 +1,7 @@
 #include "ops/engine/change.h"
 
 #include "base/digest.h"
+#include "ops/core/new_record.h"
 #include "ops/effects/effects.h"
 #include "ops/state/supervision.h"
 
@@ -70,16 +71,6 @@ Result<void> Change::awaitNotice(const ChangeRequest& request) {
       return operation_.runtime().sleep(kNoticeTime, operation_.cancel);
     }
   return {};
-}
-
-ChangeRecord newRecord(const Operation& operation, std::string action, std::string id) {
-  ChangeRecord record;
-  record.identity = operation.identity;
-  record.command = operation.command;
-  record.began = operation.runtime().wall();
-  record.id = std::move(id);
-  record.action = std::move(action);
-  return record;
 }
 
 Change::~Change() {

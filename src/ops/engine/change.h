@@ -99,9 +99,6 @@ class Change {
   std::atomic<bool> is_snapshot_current_ = false;
 };
 
-// Of what begins now, under an id that is shared by all that belongs to it.
-ChangeRecord newRecord(const Operation& operation, std::string action, std::string id);
-
 // A failure to write the entry is a warning.
 void addToHistory(Operation& operation, const ServiceName& service, ChangeRecord change,
                   const ChangeEnd& end, uint64_t likely_number = 0);

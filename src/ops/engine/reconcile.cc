@@ -5,6 +5,7 @@
 #include "base/append.h"
 #include "base/digest.h"
 #include "ops/advice/remedies.h"
+#include "ops/core/new_record.h"
 #include "ops/core/observe.h"
 #include "ops/effects/host_settings.h"
 #include "ops/engine/executor.h"

@@ -4,6 +4,7 @@
 
 #include "base/digest.h"
 #include "ops/checkout/checkout.h"
+#include "ops/core/new_record.h"
 #include "ops/core/observe.h"
 #include "ops/core/recent_reads.h"
 #include "ops/effects/name_push.h"

@@ -3,7 +3,7 @@
 #include "base/digest.h"
 #include "ops/acme/acme_client.h"
 #include "ops/acme/keys.h"
-#include "ops/engine/change.h"
+#include "ops/core/new_record.h"
 #include "ops/ingress/deployed_routes.h"
 #include "ops/ingress/ingress_rules.h"
 #include "ops/secrets/secret_values.h"

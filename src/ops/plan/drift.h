@@ -6,6 +6,7 @@
 
 #include "ops/advice/next_step.h"
 #include "ops/core/snapshot.h"
+#include "ops/serving/serving.h"
 
 namespace cctl::ops {
 
@@ -32,18 +33,6 @@ enum class Wrong {
   kStaleSettings,  // alerts or views of a host
   kStaleRoutes,
   kStaleRendering,
-};
-
-// What is known of the process behind an endpoint.
-enum class Sight {
-  kUnknown,  // its host does not answer, and is not known to be down
-  kHostDown,
-  kReady,
-  kFailing,  // it crashed or fails its liveness check
-  kAbsent,   // it is stopped, or stops or starts on request
-  // For a ready process; see withdrawals.h.
-  kLapsed,
-  kRestartDue,
 };
 
 struct StateDifference {

@@ -80,14 +80,6 @@ void addAddresses(const Snapshot& snapshot, std::vector<StateDifference>& found)
 
 }  // namespace
 
-bool isFailing(const protocol::InstanceStatus& status) {
-  using protocol::InstanceState;
-  // A requested start resets the count of restarts.
-  return status.state == InstanceState::kBackoff || status.state == InstanceState::kFailed ||
-         status.state == InstanceState::kUnhealthy || status.is_late ||
-         (status.state == InstanceState::kStarting && status.restarts > 0);
-}
-
 std::string desiredAddress(const Snapshot& snapshot, const Endpoint& endpoint) {
   const auto host = snapshot.hosts.find(endpoint.host);
   if (host == snapshot.hosts.end() || host->second.address.empty()) return endpoint.address;

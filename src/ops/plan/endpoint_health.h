@@ -5,7 +5,6 @@
 
 namespace cctl::ops {
 
-bool isFailing(const protocol::InstanceStatus& status);
 // By the report of the endpoint's host.
 Sight sightOf(const Endpoint& endpoint, const std::vector<protocol::InstanceStatus>& report);
 

@@ -5,6 +5,7 @@
 #include "model/core/lasting_paths.h"
 #include "ops/advice/refusals.h"
 #include "ops/advice/remedies.h"
+#include "ops/advice/remedies_fixed.h"
 #include "ops/plan/ownership.h"
 
 namespace cctl::ops {

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "ops/advice/remedies_fixed.h"
+
 namespace cctl::ops {
 
 Result<std::optional<HostName>> findDataOwner(const InstanceId& id, const DataCopies& copies) {

@@ -11,10 +11,6 @@
 
 namespace cctl::ops {
 
-// For every message that suggests --without-data.
-constexpr std::string_view kWhatIsLost =
-    "all that it has stored there is then lost, and it starts empty or with an outdated copy";
-
 struct DataCopies {
   std::optional<DataOwner> recorded{};
   std::map<HostName, WallTime> written{};  // the hosts with a copy, and its last change

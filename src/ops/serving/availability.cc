@@ -6,8 +6,8 @@
 #include "base/text.h"
 #include "model/core/node_set.h"
 #include "model/plan/first_batch.h"
-#include "ops/plan/endpoint_health.h"
 #include "ops/serving/downtime.h"
+#include "ops/serving/serving.h"
 
 namespace cctl::ops {
 namespace {

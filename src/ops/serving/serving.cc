@@ -33,6 +33,14 @@ const Endpoint* findEndpoint(const std::vector<Endpoint>& published, int index) 
 
 }  // namespace
 
+bool isFailing(const protocol::InstanceStatus& status) {
+  using protocol::InstanceState;
+  // A requested start resets the count of restarts.
+  return status.state == InstanceState::kBackoff || status.state == InstanceState::kFailed ||
+         status.state == InstanceState::kUnhealthy || status.is_late ||
+         (status.state == InstanceState::kStarting && status.restarts > 0);
+}
+
 Serving servingOf(const Endpoint* endpoint, const std::vector<protocol::InstanceStatus>* report) {
   if (endpoint == nullptr || endpoint->state != EndpointState::kReady) return Serving::kOut;
   return report == nullptr ? Serving::kUnknown

@@ -22,6 +22,21 @@ enum class Serving {
   kOut,
 };
 
+// What is known of the process behind an endpoint.
+enum class Sight {
+  kUnknown,  // its host does not answer, and is not known to be down
+  kHostDown,
+  kReady,
+  kFailing,  // it crashed or fails its liveness check
+  kAbsent,   // it is stopped, or stops or starts on request
+  // For a ready process; see withdrawals.h.
+  kLapsed,
+  kRestartDue,
+};
+
+// Whether the process has crashed, cannot start, is late or fails its liveness check.
+bool isFailing(const protocol::InstanceStatus& status);
+
 // `endpoint` is null if the instance has none. `report` is null if its host has not answered.
 Serving servingOf(const Endpoint* endpoint, const std::vector<protocol::InstanceStatus>* report);
 // For one generation on a host that has answered. `published` is sorted by index.

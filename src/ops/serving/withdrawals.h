@@ -16,7 +16,7 @@
 
 #include <map>
 
-#include "ops/plan/drift.h"
+#include "ops/serving/serving.h"
 
 namespace cctl::ops {
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/digest.h"
+#include "ops/core/new_record.h"
 #include "ops/engine/dependants.h"
 #include "ops/serving/withdrawals.h"
 

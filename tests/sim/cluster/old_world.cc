@@ -4,6 +4,7 @@
 
 #include "base/temp_dir.h"
 #include "ops/artifacts/upload_cleanup.h"
+#include "ops/core/new_record.h"
 #include "ops/engine/change.h"
 #include "ops/state/commits.h"
 #include "ops/state/history.h"

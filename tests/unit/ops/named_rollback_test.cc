@@ -2,7 +2,7 @@
 
 #include <nlohmann/json.hpp>
 #include "ops/advice/remedies.h"
-#include "ops/commands/prune.h"
+#include "ops/artifacts/retention.h"
 #include "sim/ops/scenarios.h"
 
 namespace cctl::opsim {

@@ -1,6 +1,7 @@
-#include "ops/commands/prune.h"
 
 #include <doctest/doctest.h>
+
+#include "ops/artifacts/retention.h"
 
 using namespace cctl;
 using namespace cctl::ops;
