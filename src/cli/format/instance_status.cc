@@ -32,7 +32,7 @@ std::set<ops::Wrong> differencesOf(const protocol::InstanceStatus& status, const
                          [&](const Endpoint& one) { return one.instance.index == status.index; });
   snapshot.hosts[host].instances = {status};
   std::set<ops::Wrong> kinds;
-  for (const ops::StateDifference& one : ops::findDifferences(snapshot, nullptr))
+  for (const ops::Drift& one : ops::findDifferences(snapshot, nullptr))
     if (one.host == host) kinds.insert(one.kind);
   return kinds;
 }

@@ -2,7 +2,7 @@
 
 namespace cctl::ops {
 
-void Findings::add(const Result<void>& checked) {
+void Refusals::add(const Result<void>& checked) {
   if (checked) return;
   if (all_)
     all_ = checked;

@@ -8,7 +8,7 @@
 
 namespace cctl::ops {
 
-class Findings {
+class Refusals {
  public:
   // Ignores a success, and a message that it has already.
   void add(const Result<void>& checked);

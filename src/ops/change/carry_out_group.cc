@@ -352,12 +352,12 @@ void followUpCommits(GroupRun& run, const Change& change, const std::vector<Plan
 // would waive those findings too, so a refusal must list them.
 Error withStorageFindings(const GroupRun& run, const Seen& seen, const Error& error) {
   if (error.code != Code::kRefused) return error;
-  Findings findings;
-  findings.add(fail(error));
+  Refusals refusals;
+  refusals.add(fail(error));
   for (const auto& [service, own] : seen.services)
     if (const auto present = checkDataPresent(run.operation, own.plan->planned); !present)
-      findings.add(fail(present.error()));
-  return findings.result().error();
+      refusals.add(fail(present.error()));
+  return refusals.result().error();
 }
 
 Result<DataChange> lockGuestsOfPlans(GroupRun& run, const std::vector<Planned>& plans) {

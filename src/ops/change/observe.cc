@@ -52,7 +52,7 @@ Result<Seen> observePlacements(Operation& operation, const Wanted& wanted) {
             .now = operation.runtime().wall(),
             .in_master = !operation.secrets.runs_sources};
   Placements earlier;
-  Findings refusals;
+  Refusals refusals;
   for (const WantedService& one : wanted.services) {
     std::optional<SeenPlacement>& placement = seen.services[one.service].placement;
     for (const ServiceName& name : relatedServices(one)) {

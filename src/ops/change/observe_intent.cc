@@ -123,9 +123,9 @@ Result<Desired> readFollowed(Operation& operation, const WantedService& wanted) 
   if (desired.rolling_to.empty() || wanted.isMove()) return desired;
   CCTL_TRY(const Snapshot snapshot,
            observeService(operation, wanted.service, allHosts(operation.inventory())));
-  std::vector<StateDifference> moves = findDifferences(snapshot, nullptr);
+  std::vector<Drift> moves = findDifferences(snapshot, nullptr);
   std::erase_if(moves,
-                [](const StateDifference& one) { return one.kind != Wrong::kUnrecordedMove; });
+                [](const Drift& one) { return one.kind != Wrong::kUnrecordedMove; });
   desired = snapshot.desired;
   recordDifferences(std::move(moves), snapshot).apply(desired);
   return desired;

@@ -25,7 +25,7 @@ bool Proposal::hasRemovals() const {
 }
 
 Result<void> acceptProposal(const Operation& operation, const Proposal& proposal, Severity least) {
-  Findings refusals;
+  Refusals refusals;
   for (const Objection& one : proposal.objections)
     if (one.severity >= least)
       refusals.add(fail(one.withAdvice()));

@@ -274,7 +274,7 @@ Result<void> carryOutMoves(Operation& operation, const MoveSettings& settings,
     CCTL_TRY(wanted.emplace_back(), resolveMoves(operation, settings, moves));
   }
   // A single rollout checks itself before it changes anything.
-  Findings refusals;
+  Refusals refusals;
   for (size_t i = 0; i < wanted.size() && wanted.size() > 1; ++i)
     refusals.add(checkRollout(operation, withMoves(wanted[i], outcome.services[i])));
   if (const Result<void> checked = refusals.result(); !checked)
@@ -300,7 +300,7 @@ Result<void> removeOrphansOn(Operation& operation, const MoveSettings& settings,
     CCTL_TRY(const Reconciled done, reconcile(operation, snapshot, policy));
     if (!done.failures.empty())
       return fail(Code::kFailed, "{}: {}", host, done.failures.front().problem);
-    for (const StateDifference& one : done.repaired)
+    for (const Drift& one : done.repaired)
       if (settings.dry_run)
         operation.events.warning(
             one.subject(),

@@ -182,15 +182,15 @@ std::vector<protocol::StorageVerdict> verdictsByPlace(Operation& operation, cons
 Result<void> checkVolumesKept(Operation& operation, const Planned& planned, const Placed& where,
                               const protocol::StorageUse& use,
                               const protocol::StorageVerdict& storage) {
-  Findings findings;
+  Refusals refusals;
   std::set<std::string> displaced;
   const auto displacing = [](const auto& of) { return of.displaced_by; };
   for (const auto& one : verdictsByPlace(operation, where, use, storage, displacing))
     if (displaced.insert(one.displaced).second)
-      findings.add(checkNotDisplaced(operation, planned, where, one));
+      refusals.add(checkNotDisplaced(operation, planned, where, one));
   const auto shifted = [](const auto& of) { return of.shifted ? of.shifted->path : ""; };
   for (const auto& one : verdictsByPlace(operation, where, use, storage, shifted))
-    findings.add(checkNotShifted(operation, planned, where, *one.shifted));
+    refusals.add(checkNotShifted(operation, planned, where, *one.shifted));
 
   std::set<std::string> left(storage.left.begin(), storage.left.end());
   // The source of a move was not asked about its mounts.
@@ -200,7 +200,7 @@ Result<void> checkVolumesKept(Operation& operation, const Planned& planned, cons
   if (!left.empty() && planned.intent.is_rollback && planned.intent.stateful &&
       planned.intent.setting.version.str() == planned.snapshot.desired.version &&
       planned.snapshot.desired.rolling_to.empty())
-    findings.add(
+    refusals.add(
         fail(Code::kRefused,
              "{} was not changed, because it would run without its files in {} on {}; undo the "
              "other settings in its manifest, and run 'clusterctl apply {}'",
@@ -209,7 +209,7 @@ Result<void> checkVolumesKept(Operation& operation, const Planned& planned, cons
     operation.warnOnce(where.instance.text(),
                        fmt::format("no volume has these files any more, which stay on {}: {}",
                                    where.host, fmt::join(left, ", ")));
-  return findings.result();
+  return refusals.result();
 }
 
 // A move copies no mount. The source is asked only if that matters, because its disk may hang.
@@ -230,18 +230,18 @@ Result<void> checkMountsFollow(Operation& operation, const Intent& intent, const
   for (const std::string& path : target.storage.filled) std::erase(paths, path);
   if (paths.empty()) return {};
   CCTL_TRY(const auto source, examine(operation, {move.id, move.from}, use));
-  Findings findings;
+  Refusals refusals;
   // Neither `drain` nor `migrate` moves a stopped instance, so the advice is a deploy.
   for (const std::string& path : paths)
     if (std::ranges::count(source.storage.filled, path) > 0 || source.storage.displaced_by == path)
-      findings.add(
+      refusals.add(
           fail(Code::kRefused,
                "{0} was not moved, because its mount {1} is empty on {2}, and its files would "
                "stay on {3}\nto keep them, mount them on {2} too; or run 'clusterctl stop {0}', "
                "copy them, deploy with a `place` that has {2} instead of {3}, and start "
                "it\n--without-data goes on with the empty mount, and still copies the volumes",
                move.id, path, move.to, move.from));
-  return findings.result();
+  return refusals.result();
 }
 
 // A service that `place` ties to one host keeps data in its mounts, also without `stateful`.
@@ -277,16 +277,16 @@ Result<void> checkRestoredFilesFit(Operation& operation, const Planned& planned)
 Result<Placement> checkDataPresent(Operation& operation, const Planned& planned) {
   const Intent& intent = planned.intent;
   const bool stateful = intent.stateful || intent.manifest().stateful;
-  Findings findings;
-  findings.add(checkFirstVolumes(operation, planned));
-  findings.add(checkLayerDatabases(operation, planned));
-  findings.add(checkRestoredFilesFit(operation, planned));
-  if (!stateful) findings.add(checkTiedMountsFollow(operation, planned));
+  Refusals refusals;
+  refusals.add(checkFirstVolumes(operation, planned));
+  refusals.add(checkLayerDatabases(operation, planned));
+  refusals.add(checkRestoredFilesFit(operation, planned));
+  if (!stateful) refusals.add(checkTiedMountsFollow(operation, planned));
   Placement accepted;
   const std::set<Placed> used = directoriesUsedBy(planned);
   if (used.empty() || intent.manifest().isGuest() ||
       !(stateful || keepsVolumes(intent) || intent.without_data))
-    return findings.result().map([] { return Placement(); });
+    return refusals.result().map([] { return Placement(); });
   CCTL_TRY(const DataOwners owners, readDataOwners(operation.registers, intent.service()));
   for (const Placed& where : used) {
     const auto handover = intent.handovers.find(where.instance);
@@ -306,18 +306,18 @@ Result<Placement> checkDataPresent(Operation& operation, const Planned& planned)
     if (is_target) continue;
     const std::string why = stateful ? whyDataIsAbsent(planned.snapshot, owners, where, found) : "";
     if (!why.empty() && !intent.without_data)
-      findings.add(fail(dataIsAbsent(planned, where, why)));
+      refusals.add(fail(dataIsAbsent(planned, where, why)));
     else if (!why.empty())
       operation.warnOnce(
           where.instance.text(),
           fmt::format("goes on without the data that it had on {}: {}", where.host, why));
     if (keepsVolumes(intent))
-      findings.add(checkVolumesKept(operation, planned, where, use, found.storage));
+      refusals.add(checkVolumesKept(operation, planned, where, use, found.storage));
   }
   for (const Move& move : itemsOf<CopyDataStep>(planned.plan))
     if (!intent.handovers.at(move.id).restore)
-      findings.add(checkMountsFollow(operation, intent, move));
-  CCTL_CHECK(findings.result());
+      refusals.add(checkMountsFollow(operation, intent, move));
+  CCTL_CHECK(refusals.result());
   return accepted;
 }
 

@@ -50,7 +50,7 @@ Result<void> checkFirstVolumes(Operation& operation, const Planned& planned) {
   const Intent& intent = planned.intent;
   const Manifest& manifest = intent.manifest();
   if (!manifest.container || manifest.container->discards_data || intent.is_rollback) return {};
-  Findings findings;
+  Refusals refusals;
   for (const ObservedInstance& old : planned.snapshot.compared) {
     CCTL_TRY(const auto found, askAboutLayer(operation, manifest, old, LayerQuestion::kOnlyAsk));
     for (const protocol::LayerPath& path : found.paths) {
@@ -59,12 +59,12 @@ Result<void> checkFirstVolumes(Operation& operation, const Planned& planned) {
           path.obstacle.empty()
               ? checkVolumeIsFilledInTime(operation, planned, {old.id, old.host}, files)
               : refuseUnfilledVolume(operation, intent, old.id, "some of " + files, path.obstacle);
-      findings.add(comes);
+      refusals.add(comes);
       if (comes && !intent.without_data && operation.reported->isNew(old.id.text() + files))
         operation.events.step(old.id.text(), "its new volume takes over " + files);
     }
   }
-  return findings.result();
+  return refusals.result();
 }
 
 Result<void> keepFilesForVolumes(Operation& operation, const Planned& planned) {

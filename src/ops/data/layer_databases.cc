@@ -45,7 +45,7 @@ Result<void> checkLayerDatabases(Operation& operation, const Planned& planned) {
       forEachOf<protocol::DataInfo>(operation.fleet, places, [&](const Placed& one) {
         return inspectData(operation, one.host, {operation.ref(one.instance)});
       });
-  Findings findings;
+  Refusals refusals;
   for (size_t i = 0; i < places.size(); ++i) {
     // A host that does not answer still sets its databases aside.
     protocol::LayerDatabases found = answers[i].value_or(protocol::DataInfo()).layer_databases;
@@ -53,9 +53,9 @@ Result<void> checkLayerDatabases(Operation& operation, const Planned& planned) {
     const std::string name = places[i].instance.text();
     CCTL_TRY(const HostConnection* host, operation.fleet.await(places[i].host));
     if (const auto kept = std::ranges::find_if(found, gets_volume); kept != found.end()) {
-      findings.add(
+      refusals.add(
           checkVolumeIsFilledInTime(operation, planned, places[i], "the database " + kept->path));
-      if (findings.result() && operation.reported->isNew("seed " + name))
+      if (refusals.result() && operation.reported->isNew("seed " + name))
         operation.events.step(
             name, fmt::format("its volume gets the {} that was last in use, unless it has one; {} "
                               "keeps the copies in {}",
@@ -68,7 +68,7 @@ Result<void> checkLayerDatabases(Operation& operation, const Planned& planned) {
                                          paths::setAsideLayersDir(host->root, name),
                                          linesToKeep(found, &manifest)));
   }
-  return findings.result();
+  return refusals.result();
 }
 
 }  // namespace cctl::ops

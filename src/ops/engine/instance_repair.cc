@@ -121,10 +121,10 @@ std::vector<Result<void>> stageOn(Operation& operation, const RunSetting& settin
 }
 
 std::vector<Result<void>> stageEach(const Effects& effects, const Snapshot& snapshot,
-                                    const std::vector<StateDifference>& differences) {
+                                    const std::vector<Drift>& differences) {
   std::vector<HostName> hosts;
   hosts.reserve(differences.size());
-  for (const StateDifference& one : differences) hosts.push_back(one.host);
+  for (const Drift& one : differences) hosts.push_back(one.host);
   const auto deployed =
       deployedSetting(effects.operation(), snapshot.service, deployedTarget(snapshot.desired));
   std::vector<Result<void>> results(hosts.size(), deployed.map([](const RunSetting&) {}));
@@ -138,11 +138,11 @@ std::vector<Result<void>> stageEach(const Effects& effects, const Snapshot& snap
 }
 
 std::vector<Result<void>> rollEach(Operation& operation, Lease& lease, const Snapshot& snapshot,
-                                   const std::vector<StateDifference>& differences) {
+                                   const std::vector<Drift>& differences) {
   std::vector<Result<void>> results;
   std::set<int> started, failed;
   std::set<HostName> tried, untried;
-  for (const StateDifference& one : differences) {
+  for (const Drift& one : differences) {
     const auto outcome =
         renew(operation, lease, snapshot.desired,
               {.instances = {{one.id, one.host}},

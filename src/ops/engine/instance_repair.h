@@ -16,11 +16,11 @@ namespace cctl::ops {
 std::vector<Result<void>> stageOn(Operation& operation, const RunSetting& setting,
                                   const std::vector<HostName>& hosts);
 std::vector<Result<void>> stageEach(const Effects& effects, const Snapshot& snapshot,
-                                    const std::vector<StateDifference>& differences);
+                                    const std::vector<Drift>& differences);
 
 // The repair of missing and outdated instances, one at a time.
 std::vector<Result<void>> rollEach(Operation& operation, Lease& lease, const Snapshot& snapshot,
-                                   const std::vector<StateDifference>& differences);
+                                   const std::vector<Drift>& differences);
 // Starts instances that needsRenewal() names. One that an operator had stopped stays stopped if it
 // fails, so that no boot starts its previous generation.
 [[nodiscard]] Result<PlanOutcome> startRenewed(Operation& operation, Lease& lease,

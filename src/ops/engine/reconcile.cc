@@ -19,10 +19,10 @@ namespace cctl::ops {
 namespace {
 
 // Most snapshots show nothing that depends on the manifest, which may have to be fetched.
-Result<std::vector<StateDifference>> differencesOf(Operation& operation, const Snapshot& snapshot) {
-  std::vector<StateDifference> found;
+Result<std::vector<Drift>> differencesOf(Operation& operation, const Snapshot& snapshot) {
+  std::vector<Drift> found;
   if (!operation.deployed) found = findDifferences(snapshot, nullptr);
-  const auto needs_manifest = [](const StateDifference& one) {
+  const auto needs_manifest = [](const Drift& one) {
     return one.kind == Wrong::kMissing || one.kind == Wrong::kOutdated;
   };
   if (!operation.deployed && snapshot.lost.empty() && std::ranges::none_of(found, needs_manifest))
@@ -80,7 +80,7 @@ Result<std::unique_ptr<Change>> lockForRepair(Operation& operation, const Servic
   }
 }
 
-void noteRepaired(Operation& operation, const StateDifference& one, Reconciled& result) {
+void noteRepaired(Operation& operation, const Drift& one, Reconciled& result) {
   result.repaired.push_back(one);
   if (one.isWarning()) operation.events.warning(one.subject(), one.repaired);
 }
@@ -88,14 +88,14 @@ void noteRepaired(Operation& operation, const StateDifference& one, Reconciled& 
 Result<void> repairHealth(const Execution& run, const Snapshot& snapshot, const RepairRound& round,
                           Reconciled& result) {
   std::set<HostName> caught_up;
-  for (const StateDifference& one : round.differences)
+  for (const Drift& one : round.differences)
     if (one.kind == Wrong::kObsoleteSkip) caught_up.insert(one.host);
   if (!caught_up.empty())
     CCTL_CHECK(recordEdit(run.operation, snapshot.service,
                           forgetSkips(caught_up, snapshot.desired.revision)));
   const Progress progress = execute(run, round.plan);
   if (progress.error) return fail(*progress.error);
-  for (const StateDifference& one : round.differences)
+  for (const Drift& one : round.differences)
     if (one.endpoint && progress.results.has_swapped) result.repaired.push_back(one);
   return {};
 }
@@ -110,7 +110,7 @@ Result<void> recordRepairs(const Execution& run, const Snapshot& snapshot, const
       }))
     CCTL_CHECK(recordEdit(run.operation, snapshot.service,
                           recordDifferences(round.differences, snapshot)));
-  for (const StateDifference& one : round.differences) noteRepaired(run.operation, one, result);
+  for (const Drift& one : round.differences) noteRepaired(run.operation, one, result);
   return {};
 }
 
@@ -124,7 +124,7 @@ Result<void> runRepairPlan(Operation& operation, Lease& lease, const RunSetting&
   if (progress.error && progress.error->code != Code::kFailed) return fail(*progress.error);
   const std::vector<InstanceFailure> failures = outcomeOf(progress, limits).failures;
   appendTo(result.failures, failures);
-  for (const StateDifference& one : round.differences) {
+  for (const Drift& one : round.differences) {
     const auto failure = std::ranges::find_if(failures, [&](const auto& failed) {
       return failed.id == one.id && failed.host == one.host;
     });
@@ -148,7 +148,7 @@ Result<void> runRepairPlan(Operation& operation, Lease& lease, const RunSetting&
 Result<void> noteEach(Operation& operation, const RepairRound& round,
                       const std::vector<Result<void>>& done, Reconciled& result) {
   for (size_t i = 0; i < done.size(); ++i) {
-    const StateDifference& one = round.differences[i];
+    const Drift& one = round.differences[i];
     if (done[i]) {
       noteRepaired(operation, one, result);
       continue;
@@ -180,7 +180,7 @@ Result<void> repairRenderings(const Execution& run, Snapshot snapshot, const Rep
       snapshot.details = result.details;
     }
   }
-  const auto has_followed = [&](const StateDifference& one) {
+  const auto has_followed = [&](const Drift& one) {
     return one.kind == Wrong::kStaleRendering && one.is_repairable &&
            !progress.behind.contains(one.id);
   };
@@ -193,14 +193,14 @@ Result<void> repairRenderings(const Execution& run, Snapshot snapshot, const Rep
 Result<void> repairSettings(Operation& operation, const RepairRound& round) {
   std::vector<HostName> hosts;
   hosts.reserve(round.differences.size());
-  for (const StateDifference& one : round.differences) hosts.push_back(one.host);
+  for (const Drift& one : round.differences) hosts.push_back(one.host);
   pushHostSettings(operation, hosts, CheckoutUse::kRestore);
   return {};
 }
 
 Result<void> repairRoutes(Operation& operation, const RepairRound& round, Reconciled& result) {
   CCTL_TRY(const IngressPush push, publishRoutes(operation));
-  for (const StateDifference& one : round.differences)
+  for (const Drift& one : round.differences)
     if (!push.unreachable.contains(one.host) && !push.record.faults.contains(one.host.str()) &&
         !push.record.unread.contains(one.id.service.str()))
       noteRepaired(operation, one, result);
@@ -294,8 +294,8 @@ Result<Reconciled> reconcileLocked(Operation& operation, Lease& lease, const Rep
       attempted.clear();
     CCTL_TRY(result.remaining, differencesOf(operation, snapshot));
     std::erase_if(result.remaining,
-                  [](const StateDifference& one) { return one.kind == Wrong::kStaleLock; });
-    std::vector<StateDifference> due = dueRepairs(result.remaining, policy.scope, attempted);
+                  [](const Drift& one) { return one.kind == Wrong::kStaleLock; });
+    std::vector<Drift> due = dueRepairs(result.remaining, policy.scope, attempted);
     if (due.empty()) break;
     result.has_acted = true;
     if (operation.isCancelled()) return fail(Code::kCancelled, "interrupted");
@@ -303,13 +303,13 @@ Result<Reconciled> reconcileLocked(Operation& operation, Lease& lease, const Rep
     const Execution run(operation, lease, plainSetting(operation, *services, service),
                         bestEffort());
     const RepairRound round = planRepair(std::move(due), snapshot, run.manifest().upgrade);
-    for (const StateDifference& one : round.differences) attempted.insert(one.key());
+    for (const Drift& one : round.differences) attempted.insert(one.key());
     CCTL_CHECK(repair(run, snapshot, round, policy, result));
     if (result.followed &&
         (!result.followed->result || snapshot.details.renderings.reaction.why != Why::kLookedFor))
       break;
   }
-  for (const StateDifference& one : result.remaining)
+  for (const Drift& one : result.remaining)
     if (one.kind == Wrong::kInterrupted && policy.scope.kinds.contains(one.kind))
       operation.warnOnce(one.subject(), withRemedies(one.problem, one.remedies));
   return result;
@@ -350,7 +350,7 @@ Result<Reconciled> reconcile(Operation& operation, const Snapshot& snapshot,
   Reconciled result;
   result.details = snapshot.details;
   CCTL_TRY(result.remaining, differencesOf(operation, snapshot));
-  std::vector<StateDifference> due = dueRepairs(result.remaining, policy.scope);
+  std::vector<Drift> due = dueRepairs(result.remaining, policy.scope);
   if (policy.dry_run) result.repaired = due;
   if (due.empty() || policy.dry_run) return result;
   result.has_acted = true;
@@ -362,8 +362,8 @@ Result<Reconciled> reconcile(Operation& operation, const Snapshot& snapshot,
     if (locked || locked.error().code != Code::kLocked) return locked;
     result.locked_by = locked.error();
   }
-  std::map<Stage, std::vector<StateDifference>> rounds;
-  for (StateDifference& one : due)
+  std::map<Stage, std::vector<Drift>> rounds;
+  for (Drift& one : due)
     if (one.kind == Wrong::kUnpublished && !result.locked_by)
       rounds[Stage::kHealth].push_back(std::move(one));
     else if (!needsLock(one) || one.signals)
@@ -392,9 +392,9 @@ Result<Reconciled> observeAndReconcile(Operation& operation, const ServiceName& 
   return reconcile(operation, snapshot, policy);
 }
 
-std::vector<std::string> repairLines(const std::vector<StateDifference>& repaired) {
+std::vector<std::string> repairLines(const std::vector<Drift>& repaired) {
   std::vector<std::string> lines;
-  for (const StateDifference& one : repaired)
+  for (const Drift& one : repaired)
     if (!one.repaired.empty() && !one.isWarning() && stageOf(one.kind) != Stage::kHealth)
       lines.push_back(one.repaired);
   return lines;

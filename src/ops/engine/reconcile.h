@@ -40,8 +40,8 @@ RepairPolicy recoveryPolicy(const std::string& action, Millis lock_wait = Millis
 RepairPolicy stagingPolicy(std::vector<HostName> candidates);
 
 struct Reconciled {
-  std::vector<StateDifference> repaired;  // of a dry run: those that would be
-  std::vector<StateDifference> remaining;
+  std::vector<Drift> repaired;  // of a dry run: those that would be
+  std::vector<Drift> remaining;
   std::vector<InstanceFailure> failures;
   FailoverOutcome failover;
   Details details;                         // of the last observation
@@ -67,6 +67,6 @@ struct Reconciled {
                                                   const RepairPolicy& policy);
 
 // The lines that report these repairs, except those that were already shown as warnings.
-std::vector<std::string> repairLines(const std::vector<StateDifference>& repaired);
+std::vector<std::string> repairLines(const std::vector<Drift>& repaired);
 
 }  // namespace cctl::ops

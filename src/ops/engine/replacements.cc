@@ -20,7 +20,7 @@ namespace {
 
 // The registry must confirm each loss, and neither the pause nor the brake may be on.
 Result<Placement> confirmedLosses(Operation& operation,
-                                  const std::vector<StateDifference>& differences,
+                                  const std::vector<Drift>& differences,
                                   const FailoverSetting& setting,
                                   const std::set<HostName>& drained) {
   CCTL_TRY(const std::set<HostName> down, readDownHosts(operation.registers));
@@ -29,7 +29,7 @@ Result<Placement> confirmedLosses(Operation& operation,
   if (!state.paused_by.empty() ||
       !brakeReason(down, operation.inventory().hosts.size(), state, drained).empty())
     return lost;
-  for (const StateDifference& one : differences)
+  for (const Drift& one : differences)
     if (one.kind == Wrong::kLost ? down.contains(one.host) : !setting.tried.contains(one.id))
       lost.push_back({one.id, one.host});
   return lost;
@@ -179,7 +179,7 @@ Result<FailoverTargets> reserveTargets(Operation& operation, const RunSetting& c
 }  // namespace
 
 Result<void> failOver(Operation& operation, Lease& lease, const Snapshot& snapshot,
-                      const std::vector<StateDifference>& differences,
+                      const std::vector<Drift>& differences,
                       const FailoverSetting& setting, FailoverOutcome& outcome) {
   CCTL_TRY(const std::set<HostName> drained, readDrained(operation.registers));
   CCTL_TRY(const Placement lost, confirmedLosses(operation, differences, setting, drained));

@@ -35,7 +35,7 @@ struct FailoverOutcome {
 // before the record, and a ready but unpublished instance after it. The caller reconfigures
 // dependent services.
 [[nodiscard]] Result<void> failOver(Operation& operation, Lease& lease, const Snapshot& snapshot,
-                                    const std::vector<StateDifference>& differences,
+                                    const std::vector<Drift>& differences,
                                     const FailoverSetting& setting, FailoverOutcome& outcome);
 
 }  // namespace cctl::ops

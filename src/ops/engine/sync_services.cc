@@ -34,7 +34,7 @@ void warnOfRemaining(Operation& operation, const Snapshot& snapshot, const Recon
     if (extent != Extent::kCommand) operation.events.warning(snapshot.service.str(), left);
     return;
   }
-  for (const StateDifference& one : done.remaining) {
+  for (const Drift& one : done.remaining) {
     const bool is_left = one.kind == Wrong::kOrphan && desired.left_on.contains(one.host.str()) &&
                          extent != Extent::kDrySync;
     const bool is_news = one.kind == Wrong::kInterrupted
@@ -51,7 +51,7 @@ void warnOfRemaining(Operation& operation, const Snapshot& snapshot, const Recon
           operation, HostName(host),
           "is unreachable: instances that were moved or removed may still run there until "
           "'clusterctl sync' reaches it");
-  for (const StateDifference& one : done.repaired)
+  for (const Drift& one : done.repaired)
     if (one.kind == Wrong::kUnpublished && desired.rolling_to.empty() &&
         one.endpoint->version.str() != desired.version)
       operation.warnOnce(
@@ -64,9 +64,9 @@ void warnOfRemaining(Operation& operation, const Snapshot& snapshot, const Recon
 
 void addToSynced(const Snapshot& snapshot, const Reconciled& done, Extent extent,
                  ServicesSynced& synced) {
-  const auto is_recovery = [](const StateDifference& one) { return one.is_recovery; };
+  const auto is_recovery = [](const Drift& one) { return one.is_recovery; };
   for (std::string& line : repairLines(done.repaired)) synced.reconciled.push_back(std::move(line));
-  for (const StateDifference& one : done.repaired)
+  for (const Drift& one : done.repaired)
     if (one.kind == Wrong::kHealth || one.kind == Wrong::kAddress)
       synced.changed.push_back(one.repaired);
   if (snapshot.lock == LockStatus::kStale && !done.locked_by)
@@ -105,7 +105,7 @@ bool reconcileDetail(Operation& operation, const ServiceName& service, const Rep
     operation.events.warning(service.str(), "was not brought up to date: " + done.error().message);
   if (!done) return true;
   appendTo(synced.reconciled, repairLines(done->repaired));
-  for (const StateDifference& one : done->repaired)
+  for (const Drift& one : done->repaired)
     if (one.kind == Wrong::kStaleRendering && std::ranges::count(synced.dependants, one.id) == 0)
       synced.dependants.push_back(one.id);
   return done->has_acted;

@@ -118,7 +118,7 @@ Result<std::optional<Error>> changeData(Operation& operation, const DataChange& 
 
   Operation rest = operation;
   if (operation.isCancelled()) rest.cancel = nullptr;  // this serves the interrupt
-  Findings down;
+  Refusals down;
   for (const StoppedGuest& guest : stopped) down.add(markAgainIfDown(rest, guest));
   for (const Placed& owner : change.owners)
     down.add(

@@ -70,7 +70,7 @@ Result<void> checkGuestsFit(Operation& caller, const Placed& owner,
                             const std::set<ServiceName>& except) {
   Operation operation = caller;  // it caches the manifests, which this command may still change
   CCTL_TRY(const auto all, readAllDesired(operation.registers));
-  Findings findings;
+  Refusals refusals;
   for (const ServiceName& guest : guestsOf(all, owner.instance.service)) {
     const Desired& desired = all.at(guest);
     Placement arriving;
@@ -85,12 +85,12 @@ Result<void> checkGuestsFit(Operation& caller, const Placed& owner,
     const Code code = fits.error().code;
     if (code == Code::kCancelled || code == Code::kNoQuorum || code == Code::kUnreachable)
       return fail(fits.error());
-    findings.add(fail(Code::kRefused,
+    refusals.add(fail(Code::kRefused,
                       "nothing was changed: {0} uses the data of {1}, and cannot follow it to {2}: "
                       "{3}\nrepair that, or go on without it after 'clusterctl stop {0}'",
                       guest, owner.instance, owner.host, fits.error().message));
   }
-  return findings.result();
+  return refusals.result();
 }
 
 }  // namespace cctl::ops

@@ -26,7 +26,7 @@ Result<void> repairGuest(Operation& operation, const ServiceName& guest, const D
   policy.hosts.emplace(hosts.begin(), hosts.end());
   operation.fleet.begin(*policy.hosts, Need::kPlaced);
   CCTL_TRY(const Reconciled done, observeAndReconcile(operation, guest, policy));
-  for (const StateDifference& one : done.repaired)
+  for (const Drift& one : done.repaired)
     if (one.kind == Wrong::kApart) operation.events.phase(one.repaired);
   if (done.locked_by) return fail(*done.locked_by);
   // A program that was started and is not ready has had its warning. Its host keeps trying.
@@ -81,7 +81,7 @@ Result<void> startGuests(Operation& caller, const ServiceName& owner,
   if (guests.empty()) return {};
   if (isOpen(all->at(owner)) && !restsAtCanary(all->at(owner)))
     recoverOwner(operation, owner, *home);
-  Findings failures;
+  Refusals failures;
   for (const ServiceName& guest : guests) {
     if (except.contains(guest)) continue;
     const Desired& desired = all->at(guest);

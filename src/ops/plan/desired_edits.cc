@@ -337,9 +337,9 @@ DesiredEdit forgetSkips(std::set<HostName> hosts, uint64_t revision) {
   }};
 }
 
-DesiredEdit recordDifferences(std::vector<StateDifference> differences, const Snapshot& snapshot) {
+DesiredEdit recordDifferences(std::vector<Drift> differences, const Snapshot& snapshot) {
   return {[differences = std::move(differences), &snapshot](Desired& desired) {
-    for (const StateDifference& one : differences) {
+    for (const Drift& one : differences) {
       if (one.kind == Wrong::kUnrecordedStop) desired.held[one.id.index] = one.held;
       if (one.kind == Wrong::kUnrecordedStart) desired.held.erase(one.id.index);
       if (one.kind == Wrong::kUnrecordedMove) moveTo(one.id.index, one.host.str(), desired);

@@ -39,7 +39,7 @@ DesiredEdit recordSkips(std::set<HostName> hosts);
 // Without effect if the register no longer has `revision` (0: any).
 DesiredEdit forgetSkips(std::set<HostName> hosts, uint64_t revision = 0);
 // What the reconciler has found on the hosts that answered.
-DesiredEdit recordDifferences(std::vector<StateDifference> differences, const Snapshot& snapshot);
+DesiredEdit recordDifferences(std::vector<Drift> differences, const Snapshot& snapshot);
 // Moves count where clients are sent, even if that host is unreachable.
 DesiredEdit recordArrivals(const Snapshot& snapshot);
 

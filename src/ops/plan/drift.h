@@ -35,7 +35,7 @@ enum class Wrong {
   kStaleRendering,
 };
 
-struct StateDifference {
+struct Drift {
   Wrong kind = Wrong::kHealth;
   InstanceId id{};  // index -1: the whole service
   HostName host{};
@@ -64,5 +64,7 @@ struct StateDifference {
     return fmt::format("{} {} {} {}", static_cast<int>(kind), id.index, host, generation);
   }
 };
+
+using StateDifference = Drift;  // the name in engine/dependants.cc
 
 }  // namespace cctl::ops

@@ -24,7 +24,7 @@ bool mustNotReturn(const Desired& desired, const Endpoint& endpoint) {
          (!isPlacedOn(desired, index, endpoint.host) || desired.held.contains(index));
 }
 
-StateDifference switched(Endpoint endpoint, Sight because, Millis due_in = Millis(0)) {
+Drift switched(Endpoint endpoint, Sight because, Millis due_in = Millis(0)) {
   endpoint.state = because == Sight::kReady ? EndpointState::kReady : EndpointState::kUnhealthy;
   endpoint.silent = false;
   endpoint.degraded = because == Sight::kLapsed || because == Sight::kRestartDue;
@@ -38,8 +38,8 @@ StateDifference switched(Endpoint endpoint, Sight because, Millis due_in = Milli
 }
 
 // Links end the connections to a silent endpoint, as they do for a withdrawn one.
-StateDifference silenced(const Endpoint& endpoint, const Loss& loss) {
-  StateDifference one =
+Drift silenced(const Endpoint& endpoint, const Loss& loss) {
+  Drift one =
       switched(endpoint, Sight::kReady, std::max(Millis(0), kSilentAfter - loss.silence));
   one.endpoint->silent = true;
   one.repaired = fmt::format("{} silent", endpoint.instance);
@@ -64,7 +64,7 @@ std::optional<Millis> returnsIn(const Snapshot& snapshot, const Endpoint& endpoi
                   snapshot.lapses ? holdOf(snapshot.lapses->holds, endpoint) : Millis(0));
 }
 
-void addAddresses(const Snapshot& snapshot, std::vector<StateDifference>& found) {
+void addAddresses(const Snapshot& snapshot, std::vector<Drift>& found) {
   for (Endpoint endpoint : snapshot.published) {
     const std::string address = desiredAddress(snapshot, endpoint);
     if (address == endpoint.address) continue;
@@ -100,9 +100,9 @@ Sight sightOf(const Endpoint& endpoint, const std::vector<protocol::InstanceStat
   return sight;
 }
 
-std::vector<StateDifference> findHealthDifferences(const Snapshot& snapshot,
+std::vector<Drift> findHealthDifferences(const Snapshot& snapshot,
                                                    const std::set<int>& outdated) {
-  std::vector<StateDifference> found;
+  std::vector<Drift> found;
   std::vector<const Endpoint*> silent;
   std::vector<const Endpoint*> last_resort;
   size_t serving = 0;

@@ -12,7 +12,7 @@
 namespace cctl::ops {
 namespace {
 
-using Differences = std::vector<StateDifference>;
+using Differences = std::vector<Drift>;
 using protocol::InstanceState;
 using protocol::InstanceStatus;
 
@@ -39,7 +39,7 @@ struct Facts {
   std::map<int, const Endpoint*> endpoints;
 };
 
-StateDifference about(Wrong kind, const Placed& placed) {
+Drift about(Wrong kind, const Placed& placed) {
   return {kind, placed.instance, placed.host};
 }
 
@@ -67,7 +67,7 @@ void checkStopped(const Facts& facts, const Placed& placed, const InstanceStatus
   const bool runs = status != nullptr &&
                     (isStartedByHand(*status) || (status->waits && facts.wasSkipped(placed.host)));
   if (runs && !status->remade && !facts.wasSkipped(placed.host)) {
-    StateDifference& start = found.emplace_back(about(Wrong::kUnrecordedStart, placed));
+    Drift& start = found.emplace_back(about(Wrong::kUnrecordedStart, placed));
     start.repaired = fmt::format("{} runs, and the registry had it as stopped", placed.instance);
     if (status->state == InstanceState::kReady && !status->job)
       start.endpoint = facts.snapshot.endpointFor(placed.host, *status);
@@ -75,7 +75,7 @@ void checkStopped(const Facts& facts, const Placed& placed, const InstanceStatus
   }
   const bool is_published = facts.endpointOf(placed.instance.index) != nullptr;
   if (!runs && !(is_published && facts.snapshot.hosts.contains(placed.host))) return;
-  StateDifference& stop = found.emplace_back(about(Wrong::kRunsStopped, placed));
+  Drift& stop = found.emplace_back(about(Wrong::kRunsStopped, placed));
   stop.problem = fmt::format("runs although {} stopped it", held.by);
   stop.remedies = {commandStep("Stop it", "stop " + placed.instance.text())};
   stop.repaired = fmt::format(
@@ -98,7 +98,7 @@ bool existsElsewhere(const Facts& facts, const Placed& placed) {
 
 void checkMissing(const Facts& facts, const Placed& placed, Differences& found) {
   if (!areTargetsKnown(facts.desired)) return;
-  StateDifference& missing = found.emplace_back(about(Wrong::kMissing, placed));
+  Drift& missing = found.emplace_back(about(Wrong::kMissing, placed));
   missing.is_repairable =
       facts.mayRender() && !facts.manifest->stateful && !existsElsewhere(facts, placed);
   missing.problem = fmt::format("is missing on {}", placed.host);
@@ -127,7 +127,7 @@ void checkStarted(const Facts& facts, const Placed& placed, const InstanceStatus
       facts.manifest->restart.policy == RestartPolicy::kAlways && !status.job && !status.wanted &&
       status.state == InstanceState::kStopped && facts.endpointOf(status.index) == nullptr;
   if (!was_stopped_by_rollout && !((status.waits || is_unstarted_guest) && belongs_here)) return;
-  StateDifference& start = found.emplace_back(about(Wrong::kNotStarted, placed));
+  Drift& start = found.emplace_back(about(Wrong::kNotStarted, placed));
   start.generation = status.generation;
   start.is_recovery = was_stopped_by_rollout;
   start.repaired =
@@ -142,7 +142,7 @@ void checkSpec(const Facts& facts, const Placed& placed, const InstanceStatus& s
   const Desired& desired = facts.desired;
   const bool is_behind = areTargetsKnown(desired) && isBehind(desired, placed.host, status);
   if (!is_behind && (isOpen(facts.desired) || status.version == desired.version)) return;
-  StateDifference& outdated = found.emplace_back(about(Wrong::kOutdated, placed));
+  Drift& outdated = found.emplace_back(about(Wrong::kOutdated, placed));
   outdated.is_repairable = missedRollout(facts, placed.host, status) && facts.mayRender();
   outdated.remedies = forOutdatedInstance(factsOf(facts.snapshot));
   if (isOpen(desired)) {
@@ -180,7 +180,7 @@ void checkPublished(const Facts& facts, const Placed& placed, const InstanceStat
   if (has_probe && (published->state == EndpointState::kDraining ||
                     sightOf(*published, snapshot.hosts.at(placed.host).instances) == Sight::kReady))
     return;
-  StateDifference unpublished = about(Wrong::kUnpublished, placed);
+  Drift unpublished = about(Wrong::kUnpublished, placed);
   unpublished.endpoint = snapshot.endpointFor(placed.host, status);
   unpublished.problem = fmt::format("is ready on {}, but clients are not sent there", placed.host);
   unpublished.remedies = byCommand("See what differs", "plan", facts, Aim::kInspect);
@@ -224,7 +224,7 @@ void checkSilent(const Facts& facts, const Placed& placed, Differences& found) {
   if (isOpen(facts.desired) || published == nullptr ||
       !facts.snapshot.hosts.contains(published->host))
     return;
-  StateDifference& one = found.emplace_back(about(Wrong::kUnpublished, placed));
+  Drift& one = found.emplace_back(about(Wrong::kUnpublished, placed));
   one.host = published->host;
   one.is_repairable = false;
   one.problem = fmt::format("is published on {}, but placed on {}, which does not answer",
@@ -238,7 +238,7 @@ void checkSilent(const Facts& facts, const Placed& placed, Differences& found) {
 void checkApart(const Facts& facts, const Placed& placed, Differences& found) {
   const HostName& home = *facts.snapshot.data_host;
   const Endpoint* published = facts.endpointOf(placed.instance.index);
-  StateDifference& apart = found.emplace_back(about(Wrong::kApart, placed));
+  Drift& apart = found.emplace_back(about(Wrong::kApart, placed));
   apart.withdraws = published != nullptr && published->host != home;
   apart.problem = fmt::format("is still placed on {}, and the data of {} has moved to {}",
                               placed.host, facts.desired.data_of, home);
@@ -257,7 +257,7 @@ void checkPlaced(const Facts& facts, const Placed& placed, Differences& found) {
   if (!facts.snapshot.hosts.contains(placed.host)) return checkSilent(facts, placed, found);
   if (status == nullptr) return checkMissing(facts, placed, found);
   if (const std::optional<Held> held = heldBy(*status)) {
-    StateDifference& stop = found.emplace_back(about(Wrong::kUnrecordedStop, placed));
+    Drift& stop = found.emplace_back(about(Wrong::kUnrecordedStop, placed));
     stop.repaired = fmt::format("{} is stopped, by {}, and the registry had it as running",
                                 placed.instance, held->by);
     stop.held = *held;
@@ -321,7 +321,7 @@ void checkOrphans(const Facts& facts, Differences& found) {
   const Snapshot& snapshot = facts.snapshot;
   for (const Orphan& orphan :
        findOrphans(snapshot, facts.isInterrupted() ? Keep::kServing : Keep::kPublished)) {
-    StateDifference& one = found.emplace_back(about(Wrong::kOrphan, {orphan.id, orphan.host}));
+    Drift& one = found.emplace_back(about(Wrong::kOrphan, {orphan.id, orphan.host}));
     const std::string which = fmt::format("generation {} ({})", orphan.generation, orphan.version);
     const auto home = facts.desired.placement.find(orphan.id.index);
     one.is_recovery = facts.isInterrupted();
@@ -344,7 +344,7 @@ void checkOrphans(const Facts& facts, Differences& found) {
     if (isOpen(facts.desired) || facts.desired.placement.contains(endpoint.instance.index) ||
         !snapshot.hosts.contains(endpoint.host))
       continue;
-    StateDifference& one =
+    Drift& one =
         found.emplace_back(about(Wrong::kOrphan, {endpoint.instance, endpoint.host}));
     one.is_repairable = facts.wasSkipped(endpoint.host);
     one.withdraws = one.removes = true;
@@ -360,7 +360,7 @@ void checkRetired(const Facts& facts, Differences& found) {
     std::set<int> seen;
     for (const InstanceStatus& status : state.instances) {
       if (!seen.insert(status.index).second) continue;
-      StateDifference& one =
+      Drift& one =
           found.emplace_back(about(Wrong::kOrphan, {{facts.snapshot.service, status.index}, host}));
       // A backup from before a later deploy would have the same record.
       one.is_repairable = facts.wasSkipped(host) || isPlacedOn(facts.desired, status.index, host);
@@ -378,7 +378,7 @@ void checkRetired(const Facts& facts, Differences& found) {
 void checkMoves(const Facts& facts, Differences& found) {
   const FinishedMoves moves = findFinishedMoves(facts.snapshot);
   for (const auto& [index, host] : moves.places) {
-    StateDifference& move = found.emplace_back(
+    Drift& move = found.emplace_back(
         about(Wrong::kUnrecordedMove, {{facts.snapshot.service, index}, HostName(host)}));
     move.is_recovery = true;
     for (const Endpoint& arrived : moves.arrived) {
@@ -394,8 +394,8 @@ void checkMoves(const Facts& facts, Differences& found) {
 void checkRollout(const Snapshot& snapshot, Differences& found) {
   const Desired& desired = snapshot.desired;
   const std::string rollout = "the interrupted roll-out of " + desired.unfinished();
-  StateDifference& one =
-      found.emplace_back(StateDifference{Wrong::kInterrupted, {snapshot.service, -1}});
+  Drift& one =
+      found.emplace_back(Drift{Wrong::kInterrupted, {snapshot.service, -1}});
   one.is_recovery = true;
   one.is_repairable = allRunAsDesired(snapshot);
   one.problem = openChangeText(desired);
@@ -412,7 +412,7 @@ void checkRollout(const Snapshot& snapshot, Differences& found) {
 
 void checkSkips(const Facts& facts, Differences& found) {
   std::set<HostName> behind;
-  for (const StateDifference& one : found) behind.insert(one.host);
+  for (const Drift& one : found) behind.insert(one.host);
   for (const std::string& name : facts.desired.left_on)
     if (const HostName host(name); facts.snapshot.hosts.contains(host) && !behind.contains(host))
       found.push_back({Wrong::kObsoleteSkip, {facts.snapshot.service, -1}, host});
@@ -423,7 +423,7 @@ void checkSkips(const Facts& facts, Differences& found) {
 void checkRenderings(const Snapshot& snapshot, Differences& found) {
   const Renderings& renderings = snapshot.details.renderings;
   for (const StaleInstance& stale : renderings.stale) {
-    StateDifference& one = found.emplace_back(about(Wrong::kStaleRendering, stale.place()));
+    Drift& one = found.emplace_back(about(Wrong::kStaleRendering, stale.place()));
     one.problem = "has old endpoints of the services that it depends on";
     one.remedies = {commandStep("Repair it", "sync")};
     one.signals = renderings.reaction.action != OnChange::kNone && !renderings.refusal &&
@@ -431,7 +431,7 @@ void checkRenderings(const Snapshot& snapshot, Differences& found) {
   }
   for (const auto& [placed, error] : renderings.unknown) {
     if (error.code != Code::kBadInput) continue;
-    StateDifference& one = found.emplace_back(about(Wrong::kStaleRendering, placed));
+    Drift& one = found.emplace_back(about(Wrong::kStaleRendering, placed));
     one.is_repairable = false;
     one.problem = fmt::format(
         "still has the old endpoints, since its config cannot be made with the new ones: {}",
@@ -491,7 +491,7 @@ void checkUnlocked(const Facts& facts, Differences& found) {
 
 }  // namespace
 
-std::vector<StateDifference> findDifferences(const Snapshot& snapshot, const Manifest* manifest) {
+std::vector<Drift> findDifferences(const Snapshot& snapshot, const Manifest* manifest) {
   const Facts facts(snapshot, manifest);
   Differences found;
   if (snapshot.lock != LockStatus::kLive) checkUnlocked(facts, found);
@@ -503,7 +503,7 @@ std::vector<StateDifference> findDifferences(const Snapshot& snapshot, const Man
     if (const InstanceStatus* status = snapshot.current(one.host, one.instance.index);
         status != nullptr && missedRollout(facts, one.host, *status))
       outdated.insert(one.instance.index);
-  for (StateDifference& one : findHealthDifferences(snapshot, outdated))
+  for (Drift& one : findHealthDifferences(snapshot, outdated))
     found.push_back(std::move(one));
   return found;
 }

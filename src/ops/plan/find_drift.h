@@ -10,6 +10,6 @@ namespace cctl::ops {
 
 // `manifest` is the deployed one; null if it is unknown. While another operation holds the lock,
 // only what that operation cannot have caused is a difference.
-std::vector<StateDifference> findDifferences(const Snapshot& snapshot, const Manifest* manifest);
+std::vector<Drift> findDifferences(const Snapshot& snapshot, const Manifest* manifest);
 
 }  // namespace cctl::ops

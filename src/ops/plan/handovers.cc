@@ -53,11 +53,11 @@ Result<std::map<InstanceId, Handover>> findHandovers(const std::vector<Move>& mo
                                                      const std::set<HostName>& unreachable) {
   std::map<InstanceId, Handover> handovers;
   if (!rules.stateful && !rules.job) return handovers;
-  Findings findings;
+  Refusals refusals;
   for (const Move& move : moves) {
     const bool is_lost = unreachable.contains(move.from);
     if (rules.stateful && is_lost && !rules.without_data)
-      findings.add(
+      refusals.add(
           fail(Code::kRefused,
                "{} was not moved to {}: its data is on {}, which cannot be reached; bring that "
                "host back, {}or pass --without-data: {}",
@@ -68,16 +68,16 @@ Result<std::map<InstanceId, Handover>> findHandovers(const std::vector<Move>& mo
                kWhatIsLost));
     handovers[move.id] = {move.from, rules.stateful && !is_lost};
   }
-  CCTL_CHECK(findings.result());
+  CCTL_CHECK(refusals.result());
   return handovers;
 }
 
 Result<void> checkCopies(const std::vector<PlannedCopy>& copies, bool accepts_links) {
   std::map<HostName, uint64_t> needed;
-  Findings findings;
+  Refusals refusals;
   for (const auto& [move, source, target] : copies) {
     const auto refuse = [&findings, &one = move](const std::string& why) {
-      findings.add(fail(Code::kRefused, "{} was not moved from {} to {}: {}", one.id, one.from,
+      refusals.add(fail(Code::kRefused, "{} was not moved from {} to {}: {}", one.id, one.from,
                         one.to, why));
     };
     if (!source.unreadable.empty()) refuse("in its data directory, " + source.unreadable);
@@ -93,7 +93,7 @@ Result<void> checkCopies(const std::vector<PlannedCopy>& copies, bool accepts_li
                       "another host",
                       humanSize(needed[move.to]), humanSize(*target.free)));
   }
-  return findings.result();
+  return refusals.result();
 }
 
 Placement overlappingIn(const Plan& plan) {

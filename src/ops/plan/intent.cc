@@ -186,7 +186,7 @@ PlanInput planInputOf(const Snapshot& snapshot, const Intent& intent) {
   for (const auto& [index, held] : snapshot.desired.held) input.held.push_back(index);
   for (const auto& [index, held] : intent.stay_stopped) input.held.push_back(index);
   // A stop without a quorum needs no lock, so it may have come since the transaction began.
-  for (const StateDifference& one : findDifferences(snapshot, nullptr))
+  for (const Drift& one : findDifferences(snapshot, nullptr))
     if (one.kind == Wrong::kUnrecordedStop) input.held.push_back(one.id.index);
   std::erase_if(input.held, [&](int index) { return intent.released.contains(index); });
   if (!intent.manifest().isReplicaSet())

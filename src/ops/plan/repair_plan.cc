@@ -33,14 +33,14 @@ const std::map<Wrong, Stage>& stages() {
   return table;
 }
 
-Plan planStops(const std::vector<StateDifference>& differences, const Upgrade& upgrade) {
+Plan planStops(const std::vector<Drift>& differences, const Upgrade& upgrade) {
   WithdrawStep withdraw;
   DrainStep drain{{}, upgrade.drain, true};
   StopStep stop;
   ForgetStep forget;
   std::map<std::string, HoldStep> holds;  // by operator
   std::set<Placed> removed;
-  for (const StateDifference& one : differences) {
+  for (const Drift& one : differences) {
     const OldGeneration old{one.id, one.host, one.generation};
     if (one.withdraws) withdraw.items.push_back(one.id);
     if (one.withdraws || one.kind == Wrong::kOrphan) drain.items.push_back(old);
@@ -57,16 +57,16 @@ Plan planStops(const std::vector<StateDifference>& differences, const Upgrade& u
   return planOf(std::move(steps));
 }
 
-Plan planResumes(const std::vector<StateDifference>& differences) {
+Plan planResumes(const std::vector<Drift>& differences) {
   StartExistingStep start;
-  for (const StateDifference& one : differences)
+  for (const Drift& one : differences)
     start.items.push_back({one.id, one.host, one.generation});
   return planOf({start, PublishStep{instancesOf(start.items)}});
 }
 
-Plan planRecords(const std::vector<StateDifference>& differences) {
+Plan planRecords(const std::vector<Drift>& differences) {
   RecordStep record;
-  for (const StateDifference& one : differences)
+  for (const Drift& one : differences)
     if (one.withdraws || one.endpoint) record.items.push_back(one.id);
   repairEndpoints(differences, record.entries);
   return planOf({record});
@@ -83,16 +83,16 @@ std::set<Wrong> everyKindExcept(const std::set<Wrong>& excluded) {
 
 Stage stageOf(Wrong kind) { return stages().at(kind); }
 
-bool needsLock(const StateDifference& difference) {
+bool needsLock(const Drift& difference) {
   const Stage stage = stageOf(difference.kind);
   return stage < Stage::kHealth || stage == Stage::kStage || difference.signals;
 }
 
-std::vector<StateDifference> dueRepairs(const std::vector<StateDifference>& differences,
+std::vector<Drift> dueRepairs(const std::vector<Drift>& differences,
                                         const RepairScope& scope,
                                         const std::set<std::string>& attempted) {
-  std::vector<StateDifference> due;
-  for (const StateDifference& one : differences) {
+  std::vector<Drift> due;
+  for (const Drift& one : differences) {
     const bool is_confirmed = one.kind == Wrong::kOrphan && (scope.confirmed.contains(one.id) ||
                                                              one.host == scope.confirmed_host);
     const bool is_in_scope = scope.kinds.contains(one.kind) && (scope.recovers || !one.is_recovery);
@@ -102,28 +102,28 @@ std::vector<StateDifference> dueRepairs(const std::vector<StateDifference>& diff
   }
   // The health of an entry that is about to be replaced says nothing about its successor.
   std::set<InstanceId> replaced;
-  for (const StateDifference& one : due)
+  for (const Drift& one : due)
     if (one.kind == Wrong::kUnpublished) replaced.insert(one.id);
-  std::erase_if(due, [&](const StateDifference& one) {
+  std::erase_if(due, [&](const Drift& one) {
     return one.kind == Wrong::kHealth && replaced.contains(one.id);
   });
   return due;
 }
 
-Plan planHealth(const std::vector<StateDifference>& differences, const Snapshot& snapshot) {
+Plan planHealth(const std::vector<Drift>& differences, const Snapshot& snapshot) {
   SwapStep swap{{}, {snapshot.endpoints_revision, snapshot.published}};
-  for (const StateDifference& one : differences)
+  for (const Drift& one : differences)
     if (one.endpoint) swap.items.push_back(one.id);
   repairEndpoints(differences, swap.list.endpoints);
   return planOf({std::move(swap)});
 }
 
-RepairRound planRepair(std::vector<StateDifference> due, const Snapshot& snapshot,
+RepairRound planRepair(std::vector<Drift> due, const Snapshot& snapshot,
                        const Upgrade& upgrade) {
   RepairRound round{Stage::kReconfigure, {}, {}};
-  for (const StateDifference& one : due) round.stage = std::min(round.stage, stages().at(one.kind));
+  for (const Drift& one : due) round.stage = std::min(round.stage, stages().at(one.kind));
   std::erase_if(due,
-                [&](const StateDifference& one) { return stages().at(one.kind) != round.stage; });
+                [&](const Drift& one) { return stages().at(one.kind) != round.stage; });
   if (round.stage == Stage::kRecord) round.plan = planRecords(due);
   if (round.stage == Stage::kHealth) round.plan = planHealth(due, snapshot);
   if (round.stage == Stage::kStop) round.plan = planStops(due, upgrade);
@@ -132,11 +132,11 @@ RepairRound planRepair(std::vector<StateDifference> due, const Snapshot& snapsho
   return round;
 }
 
-void repairEndpoints(const std::vector<StateDifference>& differences,
+void repairEndpoints(const std::vector<Drift>& differences,
                      std::vector<Endpoint>& endpoints) {
   std::map<InstanceId, Endpoint> all;
   for (Endpoint& one : endpoints) all.emplace(one.instance, std::move(one));
-  for (const StateDifference& one : differences) {
+  for (const Drift& one : differences) {
     if (one.withdraws) all.erase(one.id);
     if (!one.endpoint) continue;
     Endpoint& entry = all.try_emplace(one.id, *one.endpoint).first->second;

@@ -23,10 +23,10 @@ std::set<Wrong> everyKindExcept(const std::set<Wrong>& excluded);
 
 // Endpoint states, addresses, obsolete records and routes are written by compare-and-set. Settings
 // and config files can be written at any time.
-bool needsLock(const StateDifference& difference);
+bool needsLock(const Drift& difference);
 
 // Those that are due and in scope, and whose key is not in `attempted`.
-std::vector<StateDifference> dueRepairs(const std::vector<StateDifference>& differences,
+std::vector<Drift> dueRepairs(const std::vector<Drift>& differences,
                                         const RepairScope& scope,
                                         const std::set<std::string>& attempted = {});
 
@@ -47,15 +47,15 @@ enum class Stage {
 Stage stageOf(Wrong kind);
 struct RepairRound {
   Stage stage = Stage::kRecord;
-  std::vector<StateDifference> differences;  // empty: nothing is left to do
+  std::vector<Drift> differences;  // empty: nothing is left to do
   Plan plan;                                 // of the stages that the executor runs
 };
-RepairRound planRepair(std::vector<StateDifference> due, const Snapshot& snapshot,
+RepairRound planRepair(std::vector<Drift> due, const Snapshot& snapshot,
                        const Upgrade& upgrade);
 // By compare-and-set on what the snapshot saw: whoever was faster has made it obsolete.
-Plan planHealth(const std::vector<StateDifference>& differences, const Snapshot& snapshot);
+Plan planHealth(const std::vector<Drift>& differences, const Snapshot& snapshot);
 
-void repairEndpoints(const std::vector<StateDifference>& differences,
+void repairEndpoints(const std::vector<Drift>& differences,
                      std::vector<Endpoint>& endpoints);
 
 }  // namespace cctl::ops

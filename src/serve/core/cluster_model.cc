@@ -62,7 +62,7 @@ ClusterEvent journalEventOf(const HostName& host, const protocol::Event& event) 
           linesBeforeCrash(event)};
 }
 
-bool isProblem(const ops::StateDifference& difference) {
+bool isProblem(const ops::Drift& difference) {
   using enum ops::Wrong;
   const ops::Wrong kind = difference.kind;
   return kind != kLost && kind != kGivenUp && kind != kObsoleteSkip &&

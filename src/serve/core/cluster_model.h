@@ -98,11 +98,11 @@ struct MasterView {
 };
 
 struct LastingDifference {
-  ops::StateDifference difference;
+  ops::Drift difference;
   std::optional<WallTime> since;
 };
 // False for bookkeeping, and for what the problem of a host or an instance already says.
-bool isProblem(const ops::StateDifference& difference);
+bool isProblem(const ops::Drift& difference);
 
 // Of an alert target that fails.
 inline constexpr char kUndeliveredEvent[] = "undelivered";

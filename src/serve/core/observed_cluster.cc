@@ -69,7 +69,7 @@ MasterView masterViewOf(const Observation& seen) {
 std::vector<LastingDifference> differencesOf(const Observation& seen, const ServiceName& name) {
   const ops::Snapshot snapshot = ops::snapshotFrom(seen.wanted, seen.reports, name);
   std::vector<LastingDifference> lasting;
-  for (ops::StateDifference& one : ops::findDifferences(snapshot, nullptr))
+  for (ops::Drift& one : ops::findDifferences(snapshot, nullptr))
     if (isProblem(one)) lasting.push_back({std::move(one), std::nullopt});
   return lasting;
 }

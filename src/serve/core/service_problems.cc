@@ -57,7 +57,7 @@ std::string stateTrouble(const InstanceRow& row, bool is_changing) {
 }
 
 // The reconciler repairs most differences within seconds, so they have no words of their own.
-std::string differenceText(const ops::StateDifference& one) {
+std::string differenceText(const ops::Drift& one) {
   if (!one.problem.empty()) return one.problem;
   switch (one.kind) {
     case Wrong::kStaleLock:
@@ -416,7 +416,7 @@ class ServiceProblems {
                         std::nullopt, std::vector{stepOf(Remedy::kAuthorizeMasters)}});
   }
 
-  ops::Remedies remediesOf(const ops::StateDifference& one) const {
+  ops::Remedies remediesOf(const ops::Drift& one) const {
     const NextStep general =
         one.is_repairable ? stepOf(Remedy::kSync) : stepOf(Remedy::kSeeDifferences, name_.str());
     ops::Remedies steps = one.remedies;
@@ -427,7 +427,7 @@ class ServiceProblems {
 
   // One problem for each instance and host.
   void addDifference(const LastingDifference& lasting) {
-    const ops::StateDifference& one = lasting.difference;
+    const ops::Drift& one = lasting.difference;
     const auto index = one.id.index < 0 ? std::nullopt : std::optional(one.id.index);
     if (one.kind == Wrong::kStaleRoutes)
       return found_.push_back({ProblemKind::kRoute, false, one.problem, one.host.str(), name_.str(),

@@ -10,9 +10,9 @@
 namespace cctl::serve {
 namespace {
 
-using ops::StateDifference;
+using ops::Drift;
 using ops::Wrong;
-using Differences = std::vector<StateDifference>;
+using Differences = std::vector<Drift>;
 
 constexpr Millis kFirstBackoff{2'000};
 constexpr Millis kLongestBackoff{30'000};
@@ -34,7 +34,7 @@ Repairs::Again earlierOf(Repairs::Again a, Repairs::Again b) {
 
 Repairs::Again nextDue(const Differences& found, const std::set<Wrong>& kinds) {
   Repairs::Again again;
-  for (const StateDifference& one : found)
+  for (const Drift& one : found)
     if (kinds.contains(one.kind) && one.due_in > Millis(0)) again = earlierOf(again, one.due_in);
   return again;
 }
@@ -56,7 +56,7 @@ const char* reasonText(ops::Sight because) {
   }
 }
 
-std::string healthText(const StateDifference& change) {
+std::string healthText(const Drift& change) {
   if (change.endpoint->silent)
     return fmt::format("{}: stays published as the last endpoint, although {} is down", change.id,
                        change.host);
@@ -91,7 +91,7 @@ std::vector<HostName> hostsOf(const ops::Snapshot& snapshot) {
 
 Millis Repairs::Backoff::waitFor(const Differences& due, Millis now) {
   std::set<std::string> current;
-  for (const StateDifference& one : due) current.insert(one.key());
+  for (const Drift& one : due) current.insert(one.key());
   if (current.empty() || !std::includes(keys.begin(), keys.end(), current.begin(), current.end()))
     *this = {};
   keys = std::move(current);
@@ -157,7 +157,7 @@ Result<Repairs::Again> Repairs::publishHealth(const ServiceName& name, const Ser
   CCTL_TRY(const ServiceEndpoints written, ops::readEndpoints(context_.registers, name));
   context_.pusher.offer(name, written);
   std::vector<std::string> lost;
-  for (const StateDifference& change : done.repaired) {
+  for (const Drift& change : done.repaired) {
     context_.log(healthText(change));
     if (change.because == ops::Sight::kHostDown)
       lost.push_back(fmt::format("{} withdrawn: {} is down", change.id, change.host));
@@ -201,7 +201,7 @@ void Repairs::maintain(const ServiceName& name) {
   // The end of the owner's rollback changes nothing of a guest that waits for it.
   if (!snapshot.owner_returns_to.empty()) again = earlierOf(again, kRepairAfter);
   Differences found = ops::findDifferences(snapshot, manifest.get());
-  const auto is_health = [](const StateDifference& one) {
+  const auto is_health = [](const Drift& one) {
     return one.kind == Wrong::kHealth || one.kind == Wrong::kAddress;
   };
   if (due.has_stale_lock || due.checks_details || isAnyAbsent(snapshot) ||
@@ -232,7 +232,7 @@ Repairs::Again Repairs::showLasting(const ServiceName& name, const Differences& 
   all.insert(all.end(), attempts.stale_renderings.begin(), attempts.stale_renderings.end());
   std::vector<LastingDifference> lasting;
   Again again;
-  for (const StateDifference& one : all) {
+  for (const Drift& one : all) {
     const auto seen = before.find(one.key());
     const Millis since = attempts.since[one.key()] = seen == before.end() ? now : seen->second;
     if (!isProblem(one)) continue;
@@ -342,7 +342,7 @@ Repairs::Again Repairs::repair(const std::shared_ptr<Term>& term, const ops::Sna
   Millis wait = attempts.repair.waitFor(due, now);
   if (due.empty()) return std::nullopt;
   Millis oldest = now;
-  for (const StateDifference& one : due) oldest = std::min(oldest, attempts.since.at(one.key()));
+  for (const Drift& one : due) oldest = std::min(oldest, attempts.since.at(one.key()));
   if (snapshot.lock != ops::LockStatus::kStale) wait = std::max(wait, oldest + kRepairAfter - now);
   if (wait > Millis(0)) return wait;
 
@@ -383,7 +383,7 @@ void Repairs::repairDetails(const std::shared_ptr<Term>& term, const Manifest& m
   if (staged)
     for (const std::string& line : ops::repairLines(staged->repaired)) context_.log(line);
   if (followed) {
-    for (const StateDifference& one : followed->repaired)
+    for (const Drift& one : followed->repaired)
       context_.log(fmt::format("{}: reconfigured, because it had old endpoints", one.id));
     attempts.stale_renderings = followed->remaining;
     std::erase_if(attempts.stale_renderings,

@@ -40,7 +40,7 @@ class Repairs {
     std::set<std::string> keys;
     Millis not_before{0};
     Millis interval{0};
-    Millis waitFor(const std::vector<ops::StateDifference>& due, Millis now);
+    Millis waitFor(const std::vector<ops::Drift>& due, Millis now);
     void fail(Millis now);
   };
   // Only the service's own job uses it.
@@ -52,7 +52,7 @@ class Repairs {
     std::string last_problem;      // is announced only once
     std::string spec_digest;       // to which `tried` refers
     std::set<InstanceId> tried;    // see FailoverSetting
-    std::vector<ops::StateDifference> stale_renderings;
+    std::vector<ops::Drift> stale_renderings;
   };
   // What the sweep has found due, for the service's own job.
   struct Due {
@@ -68,14 +68,14 @@ class Repairs {
   ops::Snapshot snapshotOf(const ServiceName& name, const ServiceView& service);
   [[nodiscard]] Result<void> readLockInto(ops::Snapshot& snapshot) const;
   void maintain(const ServiceName& name);
-  Again showLasting(const ServiceName& name, const std::vector<ops::StateDifference>& found,
+  Again showLasting(const ServiceName& name, const std::vector<ops::Drift>& found,
                     Attempts& attempts);
   Again failOver(const std::shared_ptr<Term>& term, const ops::Snapshot& snapshot,
-                 const std::vector<ops::StateDifference>& found, Attempts& attempts);
+                 const std::vector<ops::Drift>& found, Attempts& attempts);
   ops::FailoverSetting failoverSetting(const ServiceName& service, const Attempts& attempts);
   void report(const InstanceId& first, const Result<ops::Reconciled>& done, Attempts& attempts);
   Again repair(const std::shared_ptr<Term>& term, const ops::Snapshot& snapshot,
-               const std::vector<ops::StateDifference>& found, Attempts& attempts);
+               const std::vector<ops::Drift>& found, Attempts& attempts);
   void repairDetails(const std::shared_ptr<Term>& term, const Manifest& manifest, size_t inputs,
                      Attempts& attempts);
   void findDueChecks();

@@ -62,7 +62,7 @@ std::string statesAfterRepair(Snapshot snapshot) {
 
 // "repair", "report" or "none".
 std::string verdictOn(const Snapshot& snapshot, Wrong kind, const Manifest& manifest = {}) {
-  for (const StateDifference& one : findDifferences(snapshot, &manifest))
+  for (const Drift& one : findDifferences(snapshot, &manifest))
     if (one.kind == kind) return one.is_repairable ? "repair" : "report";
   return "none";
 }
