@@ -24,6 +24,7 @@
 #include "shim/install/host_address.h"
 #include "shim/install/identity.h"
 #include "shim/install/install.h"
+#include "shim/install/root_lock.h"
 #include "shim/launch/keeper.h"
 #include "shim/nat/host_setup.h"
 #include "shim/os/spawn.h"

@@ -12,6 +12,7 @@
 #include "shim/decide/redaction.h"
 #include "shim/decide/reports.h"
 #include "shim/os/child.h"
+#include "shim/os/programs.h"
 
 namespace cctl::shim {
 namespace {

@@ -14,6 +14,7 @@
 #include "shim/backup/load_check.h"
 #include "shim/container/processes.h"
 #include "shim/host.h"
+#include "shim/launch/tool_plans.h"
 #include "shim/os/netlink.h"
 #include "shim/prepare/container_plan.h"
 #include "shim/prepare/host_plans.h"

@@ -16,7 +16,8 @@
 #include "shim/backup/process.h"
 #include "shim/container/layout.h"
 #include "shim/data/entries.h"
-#include "shim/prepare/host_plans.h"
+#include "shim/launch/tool_plans.h"
+#include "shim/os/programs.h"
 
 namespace cctl::shim {
 namespace {

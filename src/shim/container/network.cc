@@ -67,11 +67,6 @@ Result<void> configureNetworks(const ContainerOrder& order) {
 
 }  // namespace
 
-Result<void> setIpv4Option(const std::string& name, std::string_view value) {
-  CCTL_TRY(const Fd file, openFile("/proc/sys/net/ipv4/" + name, O_WRONLY));
-  return writeAll(file.get(), value);
-}
-
 Result<void> createNetworks(const ContainerOrder& order) {
   CCTL_CHECK(makeDirs(layout::kNetworks));
   CCTL_TRY(const Fd own, openFile(kOwnNetwork, O_RDONLY));

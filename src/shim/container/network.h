@@ -19,9 +19,6 @@ namespace cctl::shim {
 
 [[nodiscard]] Result<void> enterNetwork(const std::string& path);
 
-// `name` is a path below /proc/sys/net/ipv4, in the caller's network.
-[[nodiscard]] Result<void> setIpv4Option(const std::string& name, std::string_view value);
-
 [[nodiscard]] Result<void> inNetwork(const std::string& path,
                                      const std::function<Result<void>()>& work);
 

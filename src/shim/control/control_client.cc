@@ -12,7 +12,7 @@
 #include "base/file.h"
 #include "model/core/host_paths.h"
 #include "protocol/frame.h"
-#include "shim/daemon.h"
+#include "shim/install/root_lock.h"
 
 namespace cctl::shim {
 

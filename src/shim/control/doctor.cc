@@ -16,9 +16,9 @@
 #include "model/core/host_paths.h"
 #include "shim/control/distribution_exam.h"
 #include "shim/install/boot_hook.h"
+#include "shim/launch/tool_plans.h"
 #include "shim/nat/host_setup.h"
 #include "shim/os/sealed_file.h"
-#include "shim/prepare/host_plans.h"
 #include "shim/releases/generation_files.h"
 #include "shim/supervise/cores.h"
 

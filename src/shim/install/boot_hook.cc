@@ -9,8 +9,8 @@
 #include "base/subprocess.h"
 #include "model/core/host_paths.h"
 #include "protocol/boot_hook.h"
-#include "shim/daemon.h"
 #include "shim/handover/anchor.h"
+#include "shim/install/root_lock.h"
 #include "shim/install/user_unit.h"
 
 namespace cctl::shim {

@@ -8,8 +8,9 @@
 
 #include "base/split.h"
 #include "shim/decide/reports.h"
+#include "shim/launch/tool_plans.h"
 #include "shim/os/child.h"
-#include "shim/prepare/host_plans.h"
+#include "shim/os/programs.h"
 
 namespace cctl::shim {
 namespace {

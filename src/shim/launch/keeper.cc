@@ -21,6 +21,7 @@
 #include "protocol/runs.h"
 #include "shim/os/interpreter.h"
 #include "shim/os/proc.h"
+#include "shim/os/programs.h"
 
 namespace cctl::shim {
 namespace {

@@ -1,13 +1,13 @@
 #include "shim/launch/launcher.h"
 
 #include <fcntl.h>
-#include <sys/mman.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include <array>
 
 #include "base/file.h"
+#include "shim/os/programs.h"
 #include "shim/releases/release_check.h"
 
 namespace cctl::shim {
@@ -103,15 +103,6 @@ Result<PipeEnds> makePipe() {
   if (::pipe2(ends.data(), O_CLOEXEC) != 0) return failErrno(errno, "cannot create a pipe");
   ::fcntl(ends[0], F_SETFL, O_NONBLOCK);
   return PipeEnds{Fd(ends[0]), Fd(ends[1])};
-}
-
-Result<Fd> makeInputFile(std::string_view text) {
-  Fd file(::memfd_create("clusterctl-input", MFD_CLOEXEC));
-  if (!file) return failErrno(errno, "cannot create a file in memory");
-  CCTL_CHECK(writeAll(file.get(), text));
-  if (::lseek(file.get(), 0, SEEK_SET) != 0)
-    return failErrno(errno, "cannot rewind a file in memory");
-  return file;
 }
 
 }  // namespace cctl::shim

@@ -46,7 +46,5 @@ struct PipeEnds {
   Fd write;
 };
 [[nodiscard]] Result<PipeEnds> makePipe();
-// A file in memory. Unlike a pipe, it takes any input without waiting for the reader.
-[[nodiscard]] Result<Fd> makeInputFile(std::string_view text);
 
 }  // namespace cctl::shim

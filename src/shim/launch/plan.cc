@@ -8,6 +8,7 @@
 #include "shim/decide/guest_rules.h"
 #include "shim/os/proc.h"
 #include "shim/os/process_tag.h"
+#include "shim/os/programs.h"
 
 namespace cctl::shim {
 namespace {
@@ -188,15 +189,6 @@ Environment baseEnvironment(const User& user) {
           {"USER", user.name},
           {"LOGNAME", user.name},
           {"LANG", "C.UTF-8"}};
-}
-
-std::string findProgram(const std::string& name, std::string_view search_path,
-                        const std::function<bool(const std::string&)>& is_executable) {
-  for (const std::string_view dir : splitAt(search_path, ":"))
-    if (std::string path = paths::join(std::string(dir), name);
-        dir.starts_with('/') && is_executable(path))
-      return path;
-  return {};
 }
 
 uint64_t tagOf(const std::string& root, const GenerationId& id) {

@@ -15,8 +15,6 @@
 
 namespace cctl::shim {
 
-inline constexpr char kDefaultSearchPath[] =
-    "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
 inline constexpr char kOwnExecutable[] = "/proc/self/exe";
 
 struct Launch {
@@ -78,9 +76,6 @@ Launch planHolder(const protocol::GenerationSpec& spec, const Invocation& invoca
                   const std::string& root, const std::string& host);
 
 std::map<std::string, std::string> baseEnvironment(const User& user);
-// Empty if no absolute directory of `search_path` has such a program.
-std::string findProgram(const std::string& name, std::string_view search_path,
-                        const std::function<bool(const std::string&)>& is_executable);
 
 // The marks by which a later supervisor recognizes the processes of a plan.
 uint64_t tagOf(const std::string& root, const GenerationId& id);

@@ -7,16 +7,6 @@
 
 namespace cctl::shim {
 
-Result<void> checkLink(const protocol::Link& link) {
-  CCTL_CHECK(parseServiceName(link.service));
-  CCTL_CHECK(parseServiceName(link.target));
-  if (link.name.empty() || link.port.empty() || link.instance.value_or(0) < 0 ||
-      link.wait < Millis(1) || link.wait > std::chrono::hours(24))
-    return fail(Code::kBadInput, "a link of {} to {} has an invalid name, port, instance or wait",
-                link.service, link.target);
-  return {};
-}
-
 std::map<int, protocol::Link> mergeLinks(const std::vector<protocol::Link>& links) {
   std::map<int, protocol::Link> merged;
   for (const protocol::Link& link : links) {

@@ -10,9 +10,6 @@
 
 namespace cctl::shim {
 
-// kBadInput for a link that no manifest could give. Its `local_port` is not checked.
-[[nodiscard]] Result<void> checkLink(const protocol::Link& link);
-
 // By local port. Generations that share a link may differ in `wait`, and the longest applies.
 std::map<int, protocol::Link> mergeLinks(const std::vector<protocol::Link>& links);
 

@@ -3,6 +3,7 @@
 #include <cerrno>
 
 #include "model/render/links.h"
+#include "shim/decide/link_check.h"
 #include "shim/discovery/view_text.h"
 #include "shim/links/link_rules.h"
 #include "shim/os/socket_address.h"

@@ -11,7 +11,6 @@
 #include "base/file.h"
 #include "model/core/host_paths.h"
 #include "protocol/define.h"
-#include "shim/container/network.h"
 #include "shim/os/blocking_children.h"
 #include "shim/os/netlink.h"
 

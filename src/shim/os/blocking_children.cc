@@ -12,9 +12,8 @@
 
 #include "base/file.h"
 #include "model/core/utf8.h"
-#include "shim/launch/launcher.h"
-#include "shim/launch/plan.h"
-#include "shim/prepare/host_plans.h"
+#include "shim/os/programs.h"
+#include "shim/os/spawn.h"
 
 namespace cctl::shim {
 namespace {

@@ -20,7 +20,7 @@ namespace cctl::shim {
 namespace {
 
 using protocol::TcpConnection;
-using Running = Supervisor::Running;
+using Running = RunningInstance;
 
 constexpr size_t kMostTable = 256u << 20;
 

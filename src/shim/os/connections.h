@@ -10,7 +10,7 @@
 
 #include "protocol/diagnostics.h"
 #include "protocol/forwarder.h"
-#include "shim/supervise/supervisor.h"
+#include "shim/os/running_instance.h"
 
 namespace cctl::shim {
 
@@ -59,16 +59,16 @@ std::set<uint64_t> socketsHeldBy(int pid, const std::vector<TcpSocket>& sockets)
 
 std::string commandOf(int pid);  // empty if it has ended
 // The instance that the process belongs to, or null.
-const Supervisor::Running* serviceOf(int pid, const std::vector<Supervisor::Running>& running);
+const RunningInstance* serviceOf(int pid, const std::vector<RunningInstance>& running);
 
 // To the ports of these services. A port that generations share counts for the one whose process
 // has accepted the connection.
 std::vector<protocol::TcpConnection> connectionsToServices(
-    const protocol::ConnectionsRequest& request, const std::vector<Supervisor::Running>& running);
+    const protocol::ConnectionsRequest& request, const std::vector<RunningInstance>& running);
 
 // How many of those wait in an accept queue that would end with the process.
 int countQueued(const protocol::ConnectionsRequest& request,
-                const std::vector<Supervisor::Running>& running);
+                const std::vector<RunningInstance>& running);
 
 // Who has accepted the connection of this client to that port here: nobody yet (nullopt), one of
 // these processes, or whoever else (0).
@@ -78,7 +78,7 @@ std::optional<int> acceptorOf(const std::string& client_address, int client_port
 // From any process here to one of these "ADDRESS:PORT". Each of `forwarded` has the addresses that
 // the server sees, and belongs to the process that connected to the forwarder.
 std::vector<protocol::TcpConnection> connectionsFromHere(
-    const std::vector<std::string>& to, const std::vector<Supervisor::Running>& running,
+    const std::vector<std::string>& to, const std::vector<RunningInstance>& running,
     const std::vector<protocol::ForwardedConnection>& forwarded = {});
 
 // Those with a request whose answer has not begun, or is a slow download. A WebSocket or another

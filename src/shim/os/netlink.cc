@@ -1,6 +1,7 @@
 #include "shim/os/netlink.h"
 
 #include <arpa/inet.h>
+#include <fcntl.h>
 #include <linux/fib_rules.h>
 #include <linux/inet_diag.h>
 #include <linux/netfilter/nf_tables.h>
@@ -16,6 +17,8 @@
 #include <array>
 #include <cstring>
 #include <vector>
+
+#include "base/file.h"
 
 namespace cctl::shim {
 namespace {
@@ -282,6 +285,11 @@ std::set<std::pair<int, int>> unansweredConnections(const Fd& table) {
     }
   }
   return found;
+}
+
+Result<void> setIpv4Option(const std::string& name, std::string_view value) {
+  CCTL_TRY(const Fd file, openFile("/proc/sys/net/ipv4/" + name, O_WRONLY));
+  return writeAll(file.get(), value);
 }
 
 }  // namespace cctl::shim

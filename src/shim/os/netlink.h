@@ -55,4 +55,7 @@ bool hasUnreadBytes(const Fd& table, const std::set<std::string>& ips);
 // or whose answer waits for a slow reader.
 std::set<std::pair<int, int>> unansweredConnections(const Fd& table);
 
+// `name` is a path below /proc/sys/net/ipv4, in the caller's network.
+[[nodiscard]] Result<void> setIpv4Option(const std::string& name, std::string_view value);
+
 }  // namespace cctl::shim

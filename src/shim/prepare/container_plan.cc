@@ -26,6 +26,7 @@
 #include "shim/nat/host_setup.h"
 #include "shim/os/addresses.h"
 #include "shim/os/proc.h"
+#include "shim/os/programs.h"
 #include "shim/prepare/host_plans.h"
 #include "shim/releases/image_root.h"
 

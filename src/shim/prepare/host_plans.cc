@@ -1,6 +1,5 @@
 #include "shim/prepare/host_plans.h"
 
-#include <sys/stat.h>
 #include <unistd.h>
 
 #include <cstdlib>
@@ -8,34 +7,14 @@
 #include "model/core/capabilities.h"
 #include "protocol/generation_spec.h"
 #include "shim/host.h"
+#include "shim/os/programs.h"
 #include "shim/prepare/container_plan.h"
 #include "shim/prepare/linked_release.h"
 #include "shim/releases/generation_files.h"
 
 namespace cctl::shim {
-namespace {
 
 using protocol::GenerationSpec;
-
-Launch planForShim(Purpose purpose, std::vector<std::string> argv,
-                   std::map<std::string, std::string> env) {
-  Launch launch;
-  launch.purpose = purpose;
-  const std::string& name = argv.front();
-  launch.path = name.find('/') != std::string::npos
-                    ? name
-                    : findProgram(name, env.at("PATH"), isExecutableFile);
-  launch.argv = std::move(argv);
-  launch.env = std::move(env);
-  return launch;
-}
-
-}  // namespace
-
-bool isExecutableFile(const std::string& path) {
-  struct stat info {};
-  return ::stat(path.c_str(), &info) == 0 && S_ISREG(info.st_mode) && (info.st_mode & 0111) != 0;
-}
 
 Result<Launch> planOnHost(const Host& host, const GenerationSpec& spec,
                           const Invocation& invocation) {
@@ -59,32 +38,6 @@ Result<Launch> planOnHost(const Host& host, const GenerationSpec& spec,
   facts.changes_user = user.has_value();
   facts.is_executable = isExecutableFile;
   return planLaunch(spec, invocation, facts);
-}
-
-Launch planTool(std::vector<std::string> argv) {
-  return planForShim(Purpose::kTool, std::move(argv), baseEnvironment(thisUser()));
-}
-
-Launch planRestic(std::vector<std::string> arguments, std::map<std::string, std::string> env) {
-  arguments.insert(arguments.begin(), "restic");
-  env.merge(baseEnvironment(thisUser()));
-  return planForShim(Purpose::kRestic, std::move(arguments), std::move(env));
-}
-
-Launch planSqlite(std::vector<std::string> arguments) {
-  arguments.insert(arguments.begin(), "sqlite3");
-  return planForShim(Purpose::kRestic, std::move(arguments), {{"PATH", kDefaultSearchPath}});
-}
-
-// It gets the shim's own environment, which may configure the NSS modules.
-Launch planLookup(std::vector<std::string> argv) {
-  std::map<std::string, std::string> env{{"PATH", kDefaultSearchPath}};
-  for (char** entry = environ; *entry != nullptr; ++entry) {
-    const std::string variable = *entry;
-    const size_t equals = variable.find('=');
-    env[variable.substr(0, equals)] = variable.substr(equals + 1);
-  }
-  return planForShim(Purpose::kLookup, std::move(argv), std::move(env));
 }
 
 Result<uint64_t> capabilitiesOf(const GenerationSpec& spec) {

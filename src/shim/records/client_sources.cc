@@ -9,10 +9,10 @@
 namespace cctl::shim {
 
 DirectPeers findDirectPeers(const std::vector<TcpSocket>& sockets,
-                            const std::vector<Supervisor::Running>& running,
+                            const std::vector<RunningInstance>& running,
                             const std::set<uint64_t>& own) {
   std::map<int, const std::string*> services;  // by port
-  for (const Supervisor::Running& one : running)
+  for (const RunningInstance& one : running)
     for (const auto& [name, port] : one.ports)
       if (one.ref.service != kIngressService) services[port] = &one.ref.service;
   std::set<std::string> probes;
@@ -28,14 +28,14 @@ DirectPeers findDirectPeers(const std::vector<TcpSocket>& sockets,
 }
 
 // The shim opens and closes its probes on this thread, so the two lists agree.
-DirectPeers sampleDirectPeers(const std::vector<Supervisor::Running>& running) {
+DirectPeers sampleDirectPeers(const std::vector<RunningInstance>& running) {
   if (std::ranges::all_of(running, [](const auto& one) { return one.ports.empty(); })) return {};
   const std::vector<TcpSocket> sockets = tcpSockets();
   return findDirectPeers(sockets, running, socketsHeldBy(::getpid(), sockets));
 }
 
-std::string clientNameOf(int pid, const std::vector<Supervisor::Running>& running) {
-  if (const Supervisor::Running* owner = serviceOf(pid, running)) return owner->ref.service;
+std::string clientNameOf(int pid, const std::vector<RunningInstance>& running) {
+  if (const RunningInstance* owner = serviceOf(pid, running)) return owner->ref.service;
   const std::string command = commandOf(pid);
   return command.empty() ? "an unknown program" : "program " + command;
 }

@@ -14,12 +14,12 @@ using DirectPeers = std::set<std::pair<std::string, std::string>>;  // service a
 // Pure. It skips the visitors of the ingress, whose addresses are not kept, and the shim's health
 // checks: `own` has the inodes of its sockets.
 DirectPeers findDirectPeers(const std::vector<TcpSocket>& sockets,
-                            const std::vector<Supervisor::Running>& running,
+                            const std::vector<RunningInstance>& running,
                             const std::set<uint64_t>& own);
 // The same for this host, now.
-DirectPeers sampleDirectPeers(const std::vector<Supervisor::Running>& running);
+DirectPeers sampleDirectPeers(const std::vector<RunningInstance>& running);
 
 // The service that the process belongs to, or else "program NAME".
-std::string clientNameOf(int pid, const std::vector<Supervisor::Running>& running);
+std::string clientNameOf(int pid, const std::vector<RunningInstance>& running);
 
 }  // namespace cctl::shim

@@ -21,7 +21,7 @@
 #include "protocol/tmp_dir.h"
 #include "shim/data/own_account.h"
 #include "shim/data/volumes_mark.h"
-#include "shim/links/link_rules.h"
+#include "shim/decide/link_check.h"
 #include "shim/os/default_user.h"
 #include "shim/os/spawn.h"
 #include "shim/releases/container_config.h"

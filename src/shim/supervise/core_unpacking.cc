@@ -12,8 +12,8 @@
 
 #include "base/cancel.h"
 #include "shim/launch/launcher.h"
+#include "shim/launch/tool_plans.h"
 #include "shim/os/child.h"
-#include "shim/prepare/host_plans.h"
 
 namespace cctl::shim {
 namespace {

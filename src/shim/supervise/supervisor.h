@@ -13,6 +13,7 @@
 #include "protocol/recheck.h"
 #include "shim/decide/generation_id.h"
 #include "shim/os/ports.h"
+#include "shim/os/running_instance.h"
 #include "shim/persist/records.h"
 
 namespace cctl::shim {
@@ -97,17 +98,7 @@ class Supervisor {
   std::optional<bool> isReady(const protocol::InstanceRef& ref,
                               const std::map<std::string, int>& ports) const;
 
-  struct Running {
-    protocol::InstanceRef ref;
-    std::string version;
-    int pid = 0;
-    int generation = 0;
-    std::map<std::string, int> ports;
-    std::vector<std::string> sockets;  // those of the ports that all generations share
-    int program_pid = 0;               // see ProcessTree::programPid()
-    std::set<int> own_ports{};         // those that it binds itself, as its network has them
-    bool is_checked_by_command = false;  // which connects from the host's network
-  };
+  using Running = RunningInstance;
   std::vector<Running> running() const;
 
  private:

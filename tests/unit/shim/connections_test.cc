@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "base/fd.h"
+#include "shim/supervise/supervisor.h"
 #include "support.h"
 
 using namespace cctl;

@@ -4,6 +4,7 @@
 
 #include <array>
 
+#include "shim/decide/link_check.h"
 #include "shim/discovery/view_text.h"
 #include "shim/forward/route.h"
 #include "shim/forward/tcp_options.h"

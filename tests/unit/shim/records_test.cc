@@ -8,6 +8,7 @@
 #include "shim/records/client_sources.h"
 #include "shim/records/series_store.h"
 #include "shim/records/use_log.h"
+#include "shim/supervise/supervisor.h"
 #include "support.h"
 
 namespace cctl::shim::records_test {
