@@ -22,9 +22,10 @@ function(clusterctl_layer NAME)
                                              nlohmann_json::nlohmann_json)
 endfunction()
 
-# clusterctl_unit_test(NAME layer...): one doctest program of tests/unit/NAME/*.cc.
+# clusterctl_unit_test(NAME layer...): one doctest program of all .cc files below tests/unit/NAME.
+# The variable UNITS_OF_NAME joins its folders; see clusterctl_unity.
 function(clusterctl_unit_test NAME)
-  file(GLOB SOURCES CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/${NAME}/*.cc)
+  file(GLOB_RECURSE SOURCES CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/${NAME}/*.cc)
   if(NOT SOURCES)
     return()
   endif()
@@ -37,7 +38,7 @@ function(clusterctl_unit_test NAME)
   clusterctl_tune(unit_${NAME} 0 ${PART_OF_${NAME}})
   # In the others names that one file alone sees would meet.
   if(NOT NAME MATCHES "^(model|release|sudoku)$")
-    clusterctl_unity(unit_${NAME})
+    clusterctl_unity(unit_${NAME} ${UNITS_OF_${NAME}})
   endif()
   add_test(NAME unit_${NAME} COMMAND unit_${NAME})
   set_tests_properties(unit_${NAME} PROPERTIES LABELS unit TIMEOUT 900)

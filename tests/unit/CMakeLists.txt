@@ -1,6 +1,9 @@
 add_library(unit_main STATIC main.cc)
 target_compile_options(unit_main PRIVATE -O0)
 
+set(UNITS_OF_ops "advice change commands engine placement plan serving serving_checks"
+                 "artifacts checkout core doctor effects etcd fleet ingress masters ops ports queries rendering secrets state")
+
 # One program of unit tests for each layer.
 if(NOT CLUSTERCTL_UNIT STREQUAL "lower")
   foreach(LAYER ops serve cli)

@@ -1,5 +1,5 @@
 // The registers that the phases of a command read in one batch each. A register that a set lacks
-// costs a round trip of its own, which tests/unit/ops/round_trips_test.cc notices.
+// costs a round trip of its own, which tests/unit/ops/queries/round_trips_test.cc notices.
 #pragma once
 
 #include <string>

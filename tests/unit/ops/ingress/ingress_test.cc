@@ -4,7 +4,7 @@
 #include <deque>
 #include <nlohmann/json.hpp>
 
-#include "memory_registers.h"
+#include "unit/ops/memory_registers.h"
 #include "ops/acme/acme_client.h"
 #include "ops/acme/keys.h"
 #include "ops/ingress/ingress_checks.h"

@@ -1,6 +1,6 @@
 // Changes of the registry's members that are interrupted, or whose new member lags.
 #include "ops/state/registry_care.h"
-#include "unit/ops/memory_registry_hosts.h"
+#include "unit/ops/state/memory_registry_hosts.h"
 
 namespace cctl::test::registry_hosts {
 namespace {

@@ -9,8 +9,8 @@
 #include "ops/etcd/etcd_cluster.h"
 #include "ops/state/registry_care.h"
 #include "registry/seal.h"
-#include "unit/ops/etcd_server.h"
-#include "unit/ops/memory_registry_hosts.h"
+#include "unit/ops/etcd/etcd_server.h"
+#include "unit/ops/state/memory_registry_hosts.h"
 
 namespace cctl::test::registry_hosts {
 namespace {

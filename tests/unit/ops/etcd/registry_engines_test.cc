@@ -12,7 +12,7 @@
 #include "ops/etcd/etcd_watch.h"
 #include "ops/etcd/registry_migration.h"
 #include "registry/acceptor.h"
-#include "unit/ops/etcd_server.h"
+#include "unit/ops/etcd/etcd_server.h"
 
 namespace cctl::test::engines {
 namespace {
