@@ -6,11 +6,13 @@
 Prints FILE:LINE: what is wrong, a line for each violation; exits 1 when there is one.
 """
 import argparse
+import fnmatch
 import pathlib
 import re
 import sys
 import tempfile
 
+import check_floors
 import check_ops
 import check_shim
 
@@ -138,6 +140,19 @@ class Checker:
                     self.complain(path, number, f'"{found.group(2)}": {directory}/ stands apart from src/')
 
 
+def unmatched_patterns(source, module_lists):
+    """A rule whose pattern matches no module is turned off, as after a move."""
+    modules = check_floors.modules_below(source, "").values()
+    return [f"tests: the pattern {pattern} of a structural check matches no module"
+            for pattern in sorted(set(" ".join(module_lists).split())) if not fnmatch.filter(modules, pattern)]
+
+
+def whole_tree_problems(source):
+    headers = [name for _, name in EXCEPTIONS] + [name for name, _ in HEADER_ALLOWED]
+    lists = [*check_ops.MODULE_LISTS, *check_shim.MODULE_LISTS, *(name.removesuffix(".h") for name in headers)]
+    return check_floors.problems(source) + unmatched_patterns(source, lists)
+
+
 # ---- does it find what it should? ----
 
 SELF_TEST = {
@@ -161,7 +176,9 @@ SELF_TEST = {
     "src/ops/a.h": ('#pragma once\n#include "ops/b.h"\n', "include cycle"),
     "src/ops/b.cc": ('#include "ops/a.h"\n', None),
     "src/ops/long.cc": ("\n" * 601, "more than 600 lines"),
-    "src/ops/rogue.cc": ("protocol::StopRequest request;\n", "only ops/engine/effects"),
+    "src/ops/rogue.cc": ("protocol::StopRequest request;\n", "only ops/effects/effects"),
+    "src/ops/serving/impure.cc": ("void decide(Operation& operation);\n", "may not use Operation"),
+    "src/ops/serving/advice.cc": ("return \"run 'clusterctl sync'\";\n", "may not use 'clusterctl"),
     "src/cli/main.cc": ('#include "shim/embedded.h"\n', None),
     "src/cli/c.cc": ('#include "ops/o.h"\n#include "serve/p.h"\n#include <CLI/CLI.hpp>\n', None),
     "src/serve/d.cc": ('#include "cli/c.h"\n', "not cli"),
@@ -179,6 +196,24 @@ SELF_TEST = {
 }
 
 
+def floor_failures(source):
+    """In the tree of SELF_TEST, ops/a includes ops/b, and ops/b includes ops/a."""
+    order = ["a", "b", "long", "rogue", "serving", "v", "w"]
+    allowed = {("ops/a", "ops/b")}
+    cases = [
+        (check_floors.problems(source, {"ops": order}, allowed), None),
+        (check_floors.problems(source, {"ops": order}, set()), "ops/b.h is on a higher floor"),
+        (check_floors.problems(source, {"ops": order[:-1]}, allowed), "not in the order"),
+        (check_floors.problems(source, {"ops": order + ["gone"]}, allowed), "has no file"),
+        (check_floors.problems(source, {"ops": order}, allowed | {("ops/v", "ops/w")}), "is unused"),
+        (check_floors.problems(source, {"ops": order}, allowed, {"ops": 1}), "more than 1 modules"),
+        (unmatched_patterns(source, ["ops/serving/* ops/a"]), None),
+        (unmatched_patterns(source, ["ops/serving/* ops/plan/*"]), "ops/plan/* of a structural check"),
+    ]
+    return [f"expected {expected!r}, got {found}" for found, expected in cases
+            if [expected is not None and expected in problem for problem in found] != [True] * bool(expected)]
+
+
 def self_test():
     with tempfile.TemporaryDirectory() as directory:
         root = pathlib.Path(directory)
@@ -186,7 +221,7 @@ def self_test():
             (root / name).parent.mkdir(parents=True, exist_ok=True)
             (root / name).write_text(content, encoding="utf-8")
         problems = Checker(root).run()
-    failures = []
+        failures = floor_failures(root / "src")
     for name, (_, expected) in SELF_TEST.items():
         about = [p for p in problems if p.startswith((name + ":", str(pathlib.Path(name).parent) + ":"))]
         if expected is None and about:
@@ -209,7 +244,7 @@ def main():
     if options.self_test:
         return self_test()
     checker = Checker(options.root)
-    problems = checker.run()
+    problems = checker.run() + whole_tree_problems(options.root / "src")
     for problem in problems:
         print(problem)
     print(f"{checker.files} files checked, {len(problems)} violations")

@@ -3,6 +3,7 @@
 
 A module is a header and the source file of the same name. check_layers.py applies these rules.
 """
+import fnmatch
 import graphlib
 import pathlib
 import re
@@ -10,30 +11,45 @@ import re
 MOST_LINES = 600
 EFFECTS = re.compile(r"\b((Allocate|Prepare|Start|Stop|Restart|Reconfigure|Signal|Forget|Fence)Request"
                      r"|updateEndpoints|replaceEndpoints|deleteService)\b")
-MAY_HAVE_EFFECTS = {"ops/effects/effects", "ops/state/records"}  # the latter defines the register writes
+MAY_HAVE_EFFECTS = "ops/effects/effects ops/state/records"  # the latter defines the register writes
 
-# What the key matches may appear only in the modules that its value matches.
+# A list of modules is a string of shell patterns. Each pattern must match a module.
+DECISIONS = "ops/change/decide*"
+PURE = """ops/plan/* ops/serving/* ops/advice/* ops/core/snapshot* ops/core/lost_instances ops/backup/restore_plan
+          ops/checkout/release_order ops/checkout/settings_marks ops/data/storage_warnings ops/doctor/trouble
+          ops/doctor/core_dump_command ops/doctor/remedies_host ops/ingress/answer_verdict ops/placement/host_load
+          ops/placement/scaling ops/ports/exposure ops/ports/firewall_advice ops/ports/port_hint
+          ops/runs/work_in_progress ops/serving_checks/lapse_verdict"""
+REMEDIES = "ops/advice/remedies* ops/doctor/remedies_host"
+
+# What the key matches may appear only in the modules of its value.
 RESERVED = {
     r"(effects_?|Effects\(.*\))\s*\.(allocate|prepare|start|restart|stop|hold|remove|signal|reload"
-    r"|reconfigure|changeEndpoints|swapEndpoints)\(": r"ops/engine/steps_\w+",
-    r"\.fence\(\)": r"ops/engine/change",  # part of taking a lock over
-    r"\.deleteRecords\(\)": r"ops/engine/execute_intent",  # the commit of a removal
-    r"\bplanRollout\(|\bplanRestart\(": r"ops/plan/intent",
-    r'"ops/engine/steps\.h"': r"ops/engine/(steps_\w+|executor)",
-    r'\baction [!=]= "': r"(cli|serve/api)/.*",  # an operation decides by its request, not by a command's name
+    r"|reconfigure|changeEndpoints|swapEndpoints)\(": "ops/engine/steps_*",
+    r"\.fence\(\)": "ops/engine/change",  # part of taking a lock over
+    r"\.deleteRecords\(\)": "ops/engine/execute_intent",  # the commit of a removal
+    r"\bplanRollout\(|\bplanRestart\(": "ops/plan/intent",
+    r'"ops/engine/steps\.h"': "ops/engine/steps_* ops/engine/executor",
+    r'\baction [!=]= "': "cli/* serve/api/*",  # an operation decides by its request, not by a command's name
     # All others read an open rollout through ops/state/open_change.
     r"\brolling_back_to\b|(?<!upgrade)(?<!wave)[.>]canary\b|[.>](rolling_to|rolling_by|moving|targets\.open)"
-    r"(\[[^]]*\])?( = |\.(clear|reset|erase|emplace|insert)\()": r"ops/state/\w+|ops/plan/desired_edits",
-    r"\bupdateDesired\(": r"ops/(effects/effects|state/records)",
-    r"\bDesiredEdit\s*\{|DesiredEdit \w+\s*[={]": r"ops/plan/desired_edits",
+    r"(\[[^]]*\])?( = |\.(clear|reset|erase|emplace|insert)\()": "ops/state/* ops/plan/desired_edits",
+    r"\bupdateDesired\(": "ops/effects/effects ops/state/records",
+    r"\bDesiredEdit\s*\{|DesiredEdit \w+\s*[={]": "ops/plan/desired_edits",
 }
-# What the key matches may not appear in the modules that its value matches.
+# What the key matches may not appear in the modules of its first value, unless they are in the second.
 FORBIDDEN = {
-    r"\bOperation\b|\bRegisters\b|->(shim|link|exec)\b|\.action\b": r"ops/change/decide\w*",
-    r"'clusterctl[ \"]": r"(ops/plan|serve/core)/(?!remedies)\w+",  # advice comes from the remedies
-    r"\bdry_run\b": r"ops/change/(observe|decide|carry_out)\w*",
+    r"\bOperation\b": (f"{DECISIONS} {PURE}", ""),
+    r"\bRegisters\b|->(shim|link|exec)\b|\.action\b": (DECISIONS, ""),
+    r"'clusterctl[ \"]": (f"{PURE} serve/core/*", f"{REMEDIES} ops/advice/next_step"),  # the remedies give all advice
+    r"\bdry_run\b": ("ops/change/observe* ops/change/decide* ops/change/carry_out*", ""),
 }
+MODULE_LISTS = [MAY_HAVE_EFFECTS, *RESERVED.values(), *(modules for pair in FORBIDDEN.values() for modules in pair)]
 METHOD = re.compile(r"^\w[^(\n]*\b([A-Z]\w+)::~?\w+\(", re.M)
+
+
+def is_among(module: str, patterns: str) -> bool:
+    return any(fnmatch.fnmatchcase(module, pattern) for pattern in patterns.split())
 
 
 def problems(source: pathlib.Path) -> list[str]:
@@ -45,13 +61,13 @@ def problems(source: pathlib.Path) -> list[str]:
         name = path.relative_to(source)
         module = name.with_suffix("").as_posix()
         text = path.read_text(encoding="utf-8")
-        if (effect := EFFECTS.search(text)) and module not in MAY_HAVE_EFFECTS:
+        if (effect := EFFECTS.search(text)) and not is_among(module, MAY_HAVE_EFFECTS):
             found.append(f"src/{name}:1: only ops/effects/effects may use {effect[0]}")
         for pattern, allowed in RESERVED.items():
-            if (use := re.search(pattern, text)) and not re.fullmatch(allowed, module):
+            if (use := re.search(pattern, text)) and not is_among(module, allowed):
                 found.append(f"src/{name}:1: only {allowed} may use {use[0]}")
-        for pattern, modules in FORBIDDEN.items():
-            if re.fullmatch(modules, module) and (use := re.search(pattern, text)):
+        for pattern, (modules, exempt) in FORBIDDEN.items():
+            if is_among(module, modules) and not is_among(module, exempt) and (use := re.search(pattern, text)):
                 found.append(f"src/{name}:1: this module may not use {use[0]}")
         if module.startswith("ops/"):
             for owner in set(METHOD.findall(text)):
