@@ -349,7 +349,7 @@ void followUpCommits(GroupRun& run, const Change& change, const std::vector<Plan
 }
 
 // Under the lock, the hosts' storage is examined last, and for one service at a time. An override
-// would waive those findings too, so a refusal must list them.
+// would waive those refusals too, so a refusal must list them.
 Error withStorageFindings(const GroupRun& run, const Seen& seen, const Error& error) {
   if (error.code != Code::kRefused) return error;
   Refusals refusals;

@@ -124,8 +124,7 @@ Result<Desired> readFollowed(Operation& operation, const WantedService& wanted) 
   CCTL_TRY(const Snapshot snapshot,
            observeService(operation, wanted.service, allHosts(operation.inventory())));
   std::vector<Drift> moves = findDifferences(snapshot, nullptr);
-  std::erase_if(moves,
-                [](const Drift& one) { return one.kind != Wrong::kUnrecordedMove; });
+  std::erase_if(moves, [](const Drift& one) { return one.kind != Wrong::kUnrecordedMove; });
   desired = snapshot.desired;
   recordDifferences(std::move(moves), snapshot).apply(desired);
   return desired;

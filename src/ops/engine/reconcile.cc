@@ -293,8 +293,7 @@ Result<Reconciled> reconcileLocked(Operation& operation, Lease& lease, const Rep
         endpoints.insert(snapshot.details.renderings.digest).second)
       attempted.clear();
     CCTL_TRY(result.remaining, differencesOf(operation, snapshot));
-    std::erase_if(result.remaining,
-                  [](const Drift& one) { return one.kind == Wrong::kStaleLock; });
+    std::erase_if(result.remaining, [](const Drift& one) { return one.kind == Wrong::kStaleLock; });
     std::vector<Drift> due = dueRepairs(result.remaining, policy.scope, attempted);
     if (due.empty()) break;
     result.has_acted = true;

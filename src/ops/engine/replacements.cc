@@ -19,8 +19,7 @@ namespace cctl::ops {
 namespace {
 
 // The registry must confirm each loss, and neither the pause nor the brake may be on.
-Result<Placement> confirmedLosses(Operation& operation,
-                                  const std::vector<Drift>& differences,
+Result<Placement> confirmedLosses(Operation& operation, const std::vector<Drift>& differences,
                                   const FailoverSetting& setting,
                                   const std::set<HostName>& drained) {
   CCTL_TRY(const std::set<HostName> down, readDownHosts(operation.registers));
@@ -179,8 +178,8 @@ Result<FailoverTargets> reserveTargets(Operation& operation, const RunSetting& c
 }  // namespace
 
 Result<void> failOver(Operation& operation, Lease& lease, const Snapshot& snapshot,
-                      const std::vector<Drift>& differences,
-                      const FailoverSetting& setting, FailoverOutcome& outcome) {
+                      const std::vector<Drift>& differences, const FailoverSetting& setting,
+                      FailoverOutcome& outcome) {
   CCTL_TRY(const std::set<HostName> drained, readDrained(operation.registers));
   CCTL_TRY(const Placement lost, confirmedLosses(operation, differences, setting, drained));
   if (lost.empty()) return {};

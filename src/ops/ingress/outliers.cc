@@ -33,7 +33,8 @@ protocol::PeerEvidence evidenceIn(size_t window, const ServerTraffic& server,
 }
 
 // A shorter window with mostly good answers shows that the failure has ended.
-std::string failureOf(const ServerTraffic& server, const std::vector<const ServerTraffic*>& peers) {
+std::string serverFailureOf(const ServerTraffic& server,
+                            const std::vector<const ServerTraffic*>& peers) {
   if (areErrorsOver(server)) return "";
   for (size_t i = 0; i < server.recent.size() && failsOften(server.recent[i]); ++i) {
     const protocol::PeerEvidence evidence = evidenceIn(i, server, peers);
@@ -82,7 +83,7 @@ std::vector<Outlier> findOutliers(const std::vector<ServerTraffic>& servers) {
                                    humanDuration(server.hanging_for)),
                        surelyHangs(server)});
     else if (std::string text =
-                 hasAllWindows(server) ? failureOf(server, peers[server.service]) : "";
+                 hasAllWindows(server) ? serverFailureOf(server, peers[server.service]) : "";
              !text.empty())
       found.push_back(
           {server.service, server.address, std::move(text), hasFreshErrors(server.recent)});

@@ -39,8 +39,7 @@ Drift switched(Endpoint endpoint, Sight because, Millis due_in = Millis(0)) {
 
 // Links end the connections to a silent endpoint, as they do for a withdrawn one.
 Drift silenced(const Endpoint& endpoint, const Loss& loss) {
-  Drift one =
-      switched(endpoint, Sight::kReady, std::max(Millis(0), kSilentAfter - loss.silence));
+  Drift one = switched(endpoint, Sight::kReady, std::max(Millis(0), kSilentAfter - loss.silence));
   one.endpoint->silent = true;
   one.repaired = fmt::format("{} silent", endpoint.instance);
   return one;
@@ -100,8 +99,7 @@ Sight sightOf(const Endpoint& endpoint, const std::vector<protocol::InstanceStat
   return sight;
 }
 
-std::vector<Drift> findHealthDifferences(const Snapshot& snapshot,
-                                                   const std::set<int>& outdated) {
+std::vector<Drift> findHealthDifferences(const Snapshot& snapshot, const std::set<int>& outdated) {
   std::vector<Drift> found;
   std::vector<const Endpoint*> silent;
   std::vector<const Endpoint*> last_resort;

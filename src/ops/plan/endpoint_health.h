@@ -12,7 +12,6 @@ Sight sightOf(const Endpoint& endpoint, const std::vector<protocol::InstanceStat
 std::string desiredAddress(const Snapshot& snapshot, const Endpoint& endpoint);
 
 // The instances of `outdated` are published again only if no other is ready.
-std::vector<Drift> findHealthDifferences(const Snapshot& snapshot,
-                                                   const std::set<int>& outdated);
+std::vector<Drift> findHealthDifferences(const Snapshot& snapshot, const std::set<int>& outdated);
 
 }  // namespace cctl::ops

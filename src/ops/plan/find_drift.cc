@@ -39,9 +39,7 @@ struct Facts {
   std::map<int, const Endpoint*> endpoints;
 };
 
-Drift about(Wrong kind, const Placed& placed) {
-  return {kind, placed.instance, placed.host};
-}
+Drift about(Wrong kind, const Placed& placed) { return {kind, placed.instance, placed.host}; }
 
 std::string generationText(const InstanceStatus& status, const HostName& host) {
   return fmt::format("generation {} ({}) on {}", status.generation, status.version, host);
@@ -344,8 +342,7 @@ void checkOrphans(const Facts& facts, Differences& found) {
     if (isOpen(facts.desired) || facts.desired.placement.contains(endpoint.instance.index) ||
         !snapshot.hosts.contains(endpoint.host))
       continue;
-    Drift& one =
-        found.emplace_back(about(Wrong::kOrphan, {endpoint.instance, endpoint.host}));
+    Drift& one = found.emplace_back(about(Wrong::kOrphan, {endpoint.instance, endpoint.host}));
     one.is_repairable = facts.wasSkipped(endpoint.host);
     one.withdraws = one.removes = true;
     one.problem = fmt::format("is published on {}, but not placed", endpoint.host);
@@ -394,8 +391,7 @@ void checkMoves(const Facts& facts, Differences& found) {
 void checkRollout(const Snapshot& snapshot, Differences& found) {
   const Desired& desired = snapshot.desired;
   const std::string rollout = "the interrupted roll-out of " + desired.unfinished();
-  Drift& one =
-      found.emplace_back(Drift{Wrong::kInterrupted, {snapshot.service, -1}});
+  Drift& one = found.emplace_back(Drift{Wrong::kInterrupted, {snapshot.service, -1}});
   one.is_recovery = true;
   one.is_repairable = allRunAsDesired(snapshot);
   one.problem = openChangeText(desired);
@@ -503,8 +499,7 @@ std::vector<Drift> findDifferences(const Snapshot& snapshot, const Manifest* man
     if (const InstanceStatus* status = snapshot.current(one.host, one.instance.index);
         status != nullptr && missedRollout(facts, one.host, *status))
       outdated.insert(one.instance.index);
-  for (Drift& one : findHealthDifferences(snapshot, outdated))
-    found.push_back(std::move(one));
+  for (Drift& one : findHealthDifferences(snapshot, outdated)) found.push_back(std::move(one));
   return found;
 }
 

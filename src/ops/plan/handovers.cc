@@ -76,7 +76,7 @@ Result<void> checkCopies(const std::vector<PlannedCopy>& copies, bool accepts_li
   std::map<HostName, uint64_t> needed;
   Refusals refusals;
   for (const auto& [move, source, target] : copies) {
-    const auto refuse = [&findings, &one = move](const std::string& why) {
+    const auto refuse = [&refusals, &one = move](const std::string& why) {
       refusals.add(fail(Code::kRefused, "{} was not moved from {} to {}: {}", one.id, one.from,
                         one.to, why));
     };

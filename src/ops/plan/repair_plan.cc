@@ -59,8 +59,7 @@ Plan planStops(const std::vector<Drift>& differences, const Upgrade& upgrade) {
 
 Plan planResumes(const std::vector<Drift>& differences) {
   StartExistingStep start;
-  for (const Drift& one : differences)
-    start.items.push_back({one.id, one.host, one.generation});
+  for (const Drift& one : differences) start.items.push_back({one.id, one.host, one.generation});
   return planOf({start, PublishStep{instancesOf(start.items)}});
 }
 
@@ -88,9 +87,8 @@ bool needsLock(const Drift& difference) {
   return stage < Stage::kHealth || stage == Stage::kStage || difference.signals;
 }
 
-std::vector<Drift> dueRepairs(const std::vector<Drift>& differences,
-                                        const RepairScope& scope,
-                                        const std::set<std::string>& attempted) {
+std::vector<Drift> dueRepairs(const std::vector<Drift>& differences, const RepairScope& scope,
+                              const std::set<std::string>& attempted) {
   std::vector<Drift> due;
   for (const Drift& one : differences) {
     const bool is_confirmed = one.kind == Wrong::kOrphan && (scope.confirmed.contains(one.id) ||
@@ -118,12 +116,10 @@ Plan planHealth(const std::vector<Drift>& differences, const Snapshot& snapshot)
   return planOf({std::move(swap)});
 }
 
-RepairRound planRepair(std::vector<Drift> due, const Snapshot& snapshot,
-                       const Upgrade& upgrade) {
+RepairRound planRepair(std::vector<Drift> due, const Snapshot& snapshot, const Upgrade& upgrade) {
   RepairRound round{Stage::kReconfigure, {}, {}};
   for (const Drift& one : due) round.stage = std::min(round.stage, stages().at(one.kind));
-  std::erase_if(due,
-                [&](const Drift& one) { return stages().at(one.kind) != round.stage; });
+  std::erase_if(due, [&](const Drift& one) { return stages().at(one.kind) != round.stage; });
   if (round.stage == Stage::kRecord) round.plan = planRecords(due);
   if (round.stage == Stage::kHealth) round.plan = planHealth(due, snapshot);
   if (round.stage == Stage::kStop) round.plan = planStops(due, upgrade);
@@ -132,8 +128,7 @@ RepairRound planRepair(std::vector<Drift> due, const Snapshot& snapshot,
   return round;
 }
 
-void repairEndpoints(const std::vector<Drift>& differences,
-                     std::vector<Endpoint>& endpoints) {
+void repairEndpoints(const std::vector<Drift>& differences, std::vector<Endpoint>& endpoints) {
   std::map<InstanceId, Endpoint> all;
   for (Endpoint& one : endpoints) all.emplace(one.instance, std::move(one));
   for (const Drift& one : differences) {

@@ -26,9 +26,8 @@ std::set<Wrong> everyKindExcept(const std::set<Wrong>& excluded);
 bool needsLock(const Drift& difference);
 
 // Those that are due and in scope, and whose key is not in `attempted`.
-std::vector<Drift> dueRepairs(const std::vector<Drift>& differences,
-                                        const RepairScope& scope,
-                                        const std::set<std::string>& attempted = {});
+std::vector<Drift> dueRepairs(const std::vector<Drift>& differences, const RepairScope& scope,
+                              const std::set<std::string>& attempted = {});
 
 // The repairs of one stage. A later stage needs a new observation.
 enum class Stage {
@@ -48,14 +47,12 @@ Stage stageOf(Wrong kind);
 struct RepairRound {
   Stage stage = Stage::kRecord;
   std::vector<Drift> differences;  // empty: nothing is left to do
-  Plan plan;                                 // of the stages that the executor runs
+  Plan plan;                       // of the stages that the executor runs
 };
-RepairRound planRepair(std::vector<Drift> due, const Snapshot& snapshot,
-                       const Upgrade& upgrade);
+RepairRound planRepair(std::vector<Drift> due, const Snapshot& snapshot, const Upgrade& upgrade);
 // By compare-and-set on what the snapshot saw: whoever was faster has made it obsolete.
 Plan planHealth(const std::vector<Drift>& differences, const Snapshot& snapshot);
 
-void repairEndpoints(const std::vector<Drift>& differences,
-                     std::vector<Endpoint>& endpoints);
+void repairEndpoints(const std::vector<Drift>& differences, std::vector<Endpoint>& endpoints);
 
 }  // namespace cctl::ops

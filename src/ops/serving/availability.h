@@ -1,4 +1,5 @@
-// Keeps a service serving while a plan stops its instances. Pure; serving_checks/peers.h asks the hosts.
+// Keeps a service serving while a plan stops its instances. Pure; serving_checks/peers.h asks the
+// hosts.
 //
 // 1. If the usual order would leave nothing serving, or fewer than `upgrade.min_serving`, the
 //    instances that do not serve go first. Otherwise the order stays, so that one bad disk does not

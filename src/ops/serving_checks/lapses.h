@@ -1,4 +1,5 @@
-// Follows the lapses of instances that a plan has renewed. ops/serving_checks/lapse_verdict.h has the rules.
+// Follows the lapses of instances that a plan has renewed. ops/serving_checks/lapse_verdict.h has
+// the rules.
 #pragma once
 
 #include "ops/effects/execution.h"

@@ -1,5 +1,6 @@
-// Asks the hosts whether a service can spare instances now. ops/serving/availability.h has the rules.
-// An instance whose host does not answer counts as serving if another host can connect to it.
+// Asks the hosts whether a service can spare instances now. ops/serving/availability.h has the
+// rules. An instance whose host does not answer counts as serving if another host can connect to
+// it.
 #pragma once
 
 #include "ops/effects/execution.h"

@@ -16,9 +16,9 @@ struct RunningInstance {
   int pid = 0;
   int generation = 0;
   std::map<std::string, int> ports;
-  std::vector<std::string> sockets;  // those of the ports that all generations share
-  int program_pid = 0;               // see ProcessTree::programPid()
-  std::set<int> own_ports{};         // those that it binds itself, as its network has them
+  std::vector<std::string> sockets;    // those of the ports that all generations share
+  int program_pid = 0;                 // see ProcessTree::programPid()
+  std::set<int> own_ports{};           // those that it binds itself, as its network has them
   bool is_checked_by_command = false;  // which connects from the host's network
 };
 

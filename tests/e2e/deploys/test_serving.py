@@ -1,4 +1,4 @@
-"""Commands on a service with a broken replica, on real hosts. tests/unit/ops/serving_test.cc has the rest."""
+"""Commands on a service with a broken replica, on real hosts. tests/unit/ops/serving/serving_test.cc has the rest."""
 
 import json
 import os

@@ -1,4 +1,4 @@
-"""An installed master logs in to etcd. tests/unit/ops/etcd_client_test.cc covers the bundle's part in that."""
+"""An installed master logs in to etcd. tests/unit/ops/etcd/etcd_client_test.cc covers the bundle's part in that."""
 
 import json
 import os

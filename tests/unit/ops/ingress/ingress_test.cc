@@ -4,13 +4,13 @@
 #include <deque>
 #include <nlohmann/json.hpp>
 
-#include "unit/ops/memory_registers.h"
 #include "ops/acme/acme_client.h"
 #include "ops/acme/keys.h"
 #include "ops/ingress/ingress_checks.h"
 #include "ops/ingress/ingress_report.h"
 #include "ops/ingress/ingress_rules.h"
 #include "ops/ingress/ingress_table.h"
+#include "unit/ops/memory_registers.h"
 
 namespace cctl::ops::ingress_test {
 namespace {
