@@ -12,6 +12,6 @@ jobs:
       options: --privileged --init --cgroupns=host --volume /tmp   # the test hosts need namespaces, cgroups and overlays
     steps:
       - run: apt-get update && apt-get install -y git ca-certificates && git config --system safe.directory '*'
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with: {fetch-depth: 0}
       - run: .ci/run

@@ -8,7 +8,7 @@ jobs:
     container: debian:12   # its glibc reaches the most systems
     steps:
       - run: apt-get update && apt-get install -y git ca-certificates gh && git config --system safe.directory '*'
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
       - name: Check that the tag names this version
         run: grep -F "project(clusterctl VERSION ${GITHUB_REF_NAME#v} " CMakeLists.txt
       - run: ./dev package
