@@ -22,7 +22,8 @@ from repositories import Repository
 
 HOSTS = (1, 2, 3)
 OPERATOR_FILES = ("inventory", "releases", "web.plan")
-SKIPPED = re.compile(r"host\d/(run|shim/bin|shim/current|master/id_ed25519|services/clusterctl-master/\d[^/]*)(/|$)")
+SKIPPED = re.compile(r"host\d/(run|shim/bin|shim/current|master/id_(ed25519|ecdsa)|"
+                     r"services/clusterctl-master/\d[^/]*)(/|$)")
 
 SETTINGS = """\
 vars: {token: not-a-real-secret}
@@ -191,6 +192,16 @@ run: [/bin/sleep, "100000"]
 limits: {core: unlimited}
 """
 
+# It starts only if its temporary directory is empty.
+RATES = """\
+service: rates
+place: {group: all, count: 3}
+run: [/bin/sh, -c, "mkdir {{tmp_dir}}/lock && exec {{release_dir}}/bin/server"]
+ports: {main: auto}
+health: {ready: {http: "main:/"}, start_timeout: 60s}
+upgrade: {min_serving: 2, observe: 0s, drain: 0s}
+"""
+
 # The first run writes enough to rotate and compress its log.
 WORKER_PROGRAM = """\
 #!/bin/sh
@@ -338,6 +349,17 @@ def populate_as_of_0_9(c):
     wait_for(lambda: c.json("cores", "pricer")["cores"], what="the core")
 
 
+def populate_as_of_0_10(c):
+    """A scale, a drained instance, `min_serving` and `{{tmp_dir}}`. Needs installed masters, for their two keys."""
+    c.manifest("rates", RATES)
+    c.release("rates", "1")
+    c.run("deploy", "rates", "1")
+    c.run("scale", "rates", "4")
+    c.run("drain", "rates/1", "--yes")
+    masters = c.json("registry", "show", "masters")["value"]
+    assert sorted(masters["keys"]) == sorted(masters["ecdsa_keys"]) == ["host1", "host2", "host3"]
+
+
 def withdraw_an_instance(c):
     """Needs installed masters. The frozen process fails its repeated check."""
     c.run("signal", "STOP", "quotes/0")
@@ -413,6 +435,8 @@ def populate(c, release):
     if is_at_least(release, "0.8.0"):
         deploy_settings_of_job(c)
     c.run("drain", "host3", "--yes")
+    if is_at_least(release, "0.10.0"):
+        populate_as_of_0_10(c)
     if is_at_least(release, "0.9.0"):
         withdraw_an_instance(c)
     if is_at_least(release, "0.3.0"):  # or they would recover the killed deploy while the answers are collected

@@ -10,7 +10,7 @@ import socket
 import subprocess
 import tempfile
 
-from compat_cluster import IDLE, RECORDED, SERVER, wait_for
+from compat_cluster import IDLE, RECORDED, SERVER, is_at_least, wait_for
 from serve_harness import Master
 
 # Completion offers only long options. With a missing inventory, these exit 65 unless an option is unknown (64).
@@ -174,6 +174,8 @@ class Session:
             self.serve()
         if self.release not in ("0.1.0", "0.2.0"):
             self.applications()
+        if self.release is None or is_at_least(self.release, "0.10.0"):
+            self.on_call()
         self.contend()
         self.lose_hosts()
         self.remove()
@@ -275,6 +277,13 @@ class Session:
                   "data list", "token add pipeline --role deploy --service shop --expires 1h",
                   "token revoke pipeline", "retire shop")
         (self.c.path / "inventory/services/shop.yaml").unlink()
+
+    def on_call(self):
+        """What 0.10.0 added: `scale`, the drain of an instance, and `min_serving`."""
+        self.c.idle_service("pool", "{group: all, count: 2}", "upgrade: {min_serving: 1, observe: 0s, drain: 0s}\n")
+        self.step("deploy pool 1", "scale pool 3", "scale pool 1", "scale pool --reset", "drain pool/0",
+                  "drain pool/1", "undrain pool/0", "rollback pool --interrupt", "retire pool")
+        (self.c.path / "inventory/services/pool.yaml").unlink()
 
     def contend(self):
         c = self.c

@@ -11,7 +11,8 @@ sys.path.insert(0, str(TOP / "packaging"))
 from key_reference import keys_of  # noqa: E402
 
 RELEASES_WITH_MASTERS = {"0.2.0": "b30194d", "0.3.0": "99828b47", "0.4.0": "f26b3c12", "0.5.0": "6c073ff6",
-                         "0.6.0": "b64c4ec8", "0.7.0": "864bae57", "0.8.0": "c5b2fbcb", "0.9.0": "e00e6c4a"}
+                         "0.6.0": "b64c4ec8", "0.7.0": "864bae57", "0.8.0": "c5b2fbcb", "0.9.0": "e00e6c4a",
+                         "0.10.0": "ffa64b64"}
 
 
 def paths_in(schema, prefix=""):

@@ -250,6 +250,31 @@ class StoredData(unittest.TestCase):
             self.c.run("undrain", "host3", "--back", "--yes")
             self.assertEqual(sorted(one["host"] for one in self.c.endpoints("quotes")), ["host1", "host2", "host3"])
 
+    @needs_containers
+    def test_all_of_0_10_0_opens_with_its_scale_drained_instance_minimum_and_two_keys(self):
+        def states():
+            return [one["state"] for one in self.c.endpoints("rates")]
+
+        with CompatCluster(containers=True) as self.c:
+            self.open(stored_data.restore(self.c, HERE / "0.10.0/data.tar.gz"), "worker/0", "db/0", "nightly/0",
+                      "shop-site/0", "shop-site/1", "shop-mailer/0", "clusterctl-ingress/0", "box/0", "ledger/0",
+                      "billing/0", "tenants/0", "pair/0", "pair/1", "wiki-web/0", "wiki-reader/0", "diary/0",
+                      "gallery/0", "thumbs/0", "mail/0", "quotes/0", "quotes/1", "quotes/2", "pricer/0",
+                      "rates/0", "rates/1", "rates/2", "rates/3")
+            self.check_changes()
+            masters = self.c.json("registry", "show", "masters")["value"]
+            for keys in "keys", "ecdsa_keys":
+                self.assertEqual(sorted(masters[keys]), ["host1", "host2", "host3"])
+            self.c.run("serve", "--uninstall")
+            self.assertTrue(self.c.json("plan", "rates")["empty"])
+            self.assertEqual(states(), ["ready", "draining", "ready", "ready"])
+            self.c.run("drain", "rates/0", "--yes")
+            self.assertIn("min_serving", self.c.run("drain", "rates/2", "--yes", check=77).stderr)
+            for instance in "rates/0", "rates/1":
+                self.c.run("undrain", instance)
+            self.c.run("scale", "rates", "--reset", "--yes")
+            self.assertEqual(states(), ["ready"] * 3)
+
     def test_the_etcd_engine_of_0_2_0_opens(self):
         with CompatCluster() as self.c, etcd_data.restored(self.c, "0.2.0") as answers:
             self.open(answers)
