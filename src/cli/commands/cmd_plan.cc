@@ -388,7 +388,7 @@ Result<int> reportApplied(Context& context, const ops::ApplyOutcome& outcome,
   std::string text;
   for (const ops::AppliedService& one : outcome.services) {
     text += failureSummary(one.outcome.failures, context.globals().verbose > 0);
-    text += evidenceText(one.outcome);
+    text += evidenceText(one.outcome) + waysRoundText(one.outcome.next);
   }
   for (const ops::AppliedService& one : outcome.services) text += appliedText(one);
   const auto has_error = [](const ops::AppliedService& one) {

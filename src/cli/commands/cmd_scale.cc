@@ -66,6 +66,10 @@ Json placementJson(const Placement& placement) {
   return list;
 }
 
+int countReached(const ops::ScaleOutcome& outcome) {
+  return outcome.isShort() && !outcome.error ? outcome.before + static_cast<int>(outcome.added.size()) : outcome.count;
+}
+
 Json scaledJson(const ops::ScaleRequest& request, const ops::ScaleOutcome& outcome, int exit_code) {
   Json failures = Json::array();
   for (const ops::InstanceFailure& failure : outcome.failures)
@@ -74,7 +78,7 @@ Json scaledJson(const ops::ScaleRequest& request, const ops::ScaleOutcome& outco
           {"service", request.service.str()},
           {"dry_run", request.dry_run},
           {"previous_count", outcome.before},
-          {"count", outcome.count},
+          {"count", countReached(outcome)},
           {"manifest_count", outcome.base},
           {"added", placementJson(outcome.added)},
           {"removed", placementJson(outcome.removed)},
@@ -94,12 +98,14 @@ std::string scaleResult(const ops::ScaleRequest& request, const ops::ScaleOutcom
   if (outcome.error)
     return fmt::format("{}: not scaled; it still has {}\n", service,
                        counted(static_cast<size_t>(outcome.before), "instance"));
+  const int reached = countReached(outcome);
   std::string text = fmt::format("{}: {} → {} in {}", service, outcome.before,
-                                 counted(static_cast<size_t>(outcome.count), "instance"),
+                                 counted(static_cast<size_t>(reached), "instance"),
                                  humanDuration(outcome.took));
+  if (outcome.isShort()) text += fmt::format(", and not the {} that were asked for", outcome.count);
   if (!outcome.held.empty())
     text += fmt::format("; all stay stopped until 'clusterctl start {}'", service);
-  if (outcome.count != outcome.base)
+  if (reached != outcome.base)
     text += fmt::format("; 'clusterctl scale {} --reset' returns to its manifest's {}", service,
                         outcome.base);
   return text + "\n";
@@ -118,6 +124,7 @@ std::string scaleText(const ops::ScaleRequest& request, const ops::ScaleOutcome&
 }
 
 int scaleExitCode(const ops::ScaleOutcome& outcome) {
+  if (!outcome.error && outcome.isShort()) return kExitFailed;
   if (!outcome.error) return failuresExitCode(outcome.failures, outcome.skipped);
   const Code code = outcome.error->code;
   return code == Code::kRolledBack || code == Code::kCancelled ? exitCodeOf(code) : kExitPartial;

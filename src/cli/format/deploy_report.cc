@@ -3,12 +3,14 @@
 #include <algorithm>
 #include <nlohmann/json.hpp>
 
+#include "base/text.h"
 #include "cli/exit_codes.h"
 #include "cli/format/failure_summary.h"
 #include "cli/format/plan_text.h"
 #include "cli/format/report.h"
 #include "cli/repository/commit_build.h"
 #include "cli/terminal/escape.h"
+#include "ops/advice/remedies.h"
 
 namespace cctl::cli {
 namespace {
@@ -50,10 +52,20 @@ Json deployJson(const ops::DeployRequest& request, const ops::DeployOutcome& out
   return json;
 }
 
+std::string servingNow(const std::map<Version, size_t>& serving) {
+  if (serving.empty()) return "no instance serves";
+  std::vector<std::string> parts;
+  for (const auto& [version, count] : serving)
+    parts.push_back(fmt::format("{} {} {}", counted(count, "instance"), count == 1 ? "serves" : "serve", version));
+  return fmt::format("{}", fmt::join(parts, ", and "));
+}
+
 // After a rollback. Versions other than the previous one may have been running too.
 std::string asBefore(const ops::DeployOutcome& outcome) {
   const std::string& before = outcome.previous_version;
   if (before.empty()) return "nothing of it runs, as before";
+  if (outcome.serving && !outcome.serving->contains(Version(before)))
+    return "the change is undone, and " + servingNow(*outcome.serving);
   std::string others;
   const auto& observed = outcome.planned.observed;
   const auto runs_before = [&](const InstanceId& id) {
@@ -127,8 +139,9 @@ std::string deployResult(const ops::DeployRequest& request, const ops::DeployOut
     default:
       return fmt::format(
           "{}: NOT rolled back: {}\n"
-          "see 'clusterctl status {}'\n",
-          what, outcome.error->message, request.service);
+          "{}see 'clusterctl status {}'\n",
+          what, outcome.error->message, outcome.serving ? servingNow(*outcome.serving) + "; " : "",
+          request.service);
   }
 }
 
@@ -155,12 +168,15 @@ int deployExitCode(const ops::DeployOutcome& outcome) {
   return failuresExitCode(outcome.failures, outcome.skipped);
 }
 
-// For a rollout that failed although no instance did.
+// For a rollout that something else than an instance's failure has ended.
 std::string causeText(const ops::DeployOutcome& outcome) {
-  const bool is_told =
-      !outcome.failures.empty() || !outcome.error ||
-      (outcome.error->code != Code::kRolledBack && outcome.error->code != Code::kFailed);
-  return is_told ? "" : outcome.error->message + "\n";
+  if (!outcome.error ||
+      (outcome.error->code != Code::kRolledBack && outcome.error->code != Code::kFailed))
+    return "";
+  const auto is_cause = [&](const ops::InstanceFailure& one) {
+    return outcome.error->message.starts_with(one.text());
+  };
+  return std::ranges::any_of(outcome.failures, is_cause) ? "" : outcome.error->message + "\n";
 }
 
 std::string nextStepText(const ops::DeployRequest& request, const ops::DeployOutcome& outcome) {
@@ -213,6 +229,7 @@ int showOutcomes(Context& context, const ops::DeployRequest& request,
   for (const ops::DeployOutcome& one : processes) appendTo(urls, one.urls);
   if (context.json()) {
     if (!outcome.advice.empty()) context.progress().warning("", outcome.advice);
+    if (!outcome.next.empty()) context.progress().warning("", ops::remediesText(outcome.next));
     Json json = deployJson(request, outcome, exit_code, diff && !is_application);
     json.update(keys);
     if (is_application) json["processes"] = processesJson(request, processes, diff);
@@ -235,7 +252,7 @@ int showOutcomes(Context& context, const ops::DeployRequest& request,
   if (context.inMaster() && !outcome.evidence.empty())
     text += fmt::format("that directory is on the master's machine, {}\n",
                         ops::currentIdentity().machine);
-  text += nextStepText(request, outcome);
+  text += nextStepText(request, outcome) + waysRoundText(outcome.next);
   if (outcome.canary_waits && !outcome.error && !outcome.shares.empty())
     text += outcome.shares + "\n";
   if (jobs != nullptr && !outcome.error && !outcome.canary_waits) text += jobs->text;
@@ -266,6 +283,7 @@ int showRollback(Context& context, const ops::DeployRequest& request,
                  const ops::RollbackOutcome& outcome) {
   const Json keys{{"change", outcome.change.empty() ? Json() : Json(outcome.change)},
                   {"settings", outcome.settings},
+                  {"kept", outcome.kept},
                   {"already_undone", !outcome.done.empty()}};
   if (outcome.done.empty()) {
     if (!context.json()) context.print(rollbackDifferenceText(outcome));

@@ -6,6 +6,7 @@
 #include "base/text.h"
 #include "cli/format/report.h"
 #include "model/core/node_set.h"
+#include "ops/advice/remedies.h"
 
 namespace cctl::cli {
 namespace {
@@ -53,6 +54,12 @@ std::string failureSummary(const std::vector<ops::InstanceFailure>& failures, bo
     text += fmt::format("{} on {}: {}\n", foldNames(where.first), foldNames(where.second),
                         printable(problem));
   return unlisted == 0 ? text : text + fmt::format("and {}\n", counted(unlisted, "more failure"));
+}
+
+std::string waysRoundText(const ops::Remedies& remedies) {
+  std::string text;
+  for (const ops::NextStep& step : remedies) text += ops::remediesText({step}) + "\n";
+  return text;
 }
 
 }  // namespace cctl::cli

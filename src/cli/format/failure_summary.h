@@ -4,6 +4,7 @@
 #include <string>
 #include <vector>
 
+#include "ops/advice/next_step.h"
 #include "ops/plan/progress.h"
 
 namespace cctl::cli {
@@ -11,5 +12,8 @@ namespace cctl::cli {
 // The first failure with its last lines of output, and one line for each other cause. With
 // `is_verbose`, all failures in full.
 std::string failureSummary(const std::vector<ops::InstanceFailure>& failures, bool is_verbose);
+
+// One line for each way round the failures of a rollout.
+std::string waysRoundText(const ops::Remedies& remedies);
 
 }  // namespace cctl::cli

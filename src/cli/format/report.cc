@@ -59,7 +59,7 @@ Json failureJson(const ops::InstanceFailure& failure) {
 int failuresExitCode(const std::vector<ops::InstanceFailure>& failures,
                      const std::vector<HostName>& skipped) {
   for (const ops::InstanceFailure& failure : failures)
-    if (!failure.unreachable) return kExitFailed;
+    if (!failure.unreachable || failure.exceeds_budget) return kExitFailed;
   return failures.empty() && skipped.empty() ? kExitOk : kExitUnreachable;
 }
 

@@ -58,7 +58,9 @@ void observeFirstBatch(const Manifest& manifest, Plan& plan) {
     if (started.empty()) continue;
     const ObserveStep observe{started, kUncheckedObserve};
     if (std::holds_alternative<StartStep>(wave.steps.front()))
-      wave.steps[1] = observe;
+      *std::ranges::find_if(wave.steps, [](const Step& step) {
+        return std::holds_alternative<ObserveStep>(step);
+      }) = observe;
     else
       wave.steps.emplace_back(observe);
     return;

@@ -148,6 +148,7 @@ class Planner {
       return principal(groups_.at(one.target))->turnAmong(input_.stateful);
     });
     std::ranges::stable_sort(reloads_, {}, turn);
+    if (input_.is_recovery) addRepairs();
     if (scalesOut())
       addWithinBounds(*input_.scale_out);
     else
@@ -160,6 +161,7 @@ class Planner {
         !input_.stateful && !input_.manifest->stateful)
       watchFirstBatch(*input_.manifest, input_.before, input_.is_upgrade, plan_);
     if (!canaries_left_) addRemovals();
+    plan_.is_recovery = input_.is_recovery;
     plan_.watches_answers = input_.is_upgrade && !input_.is_known_good &&
                             !input_.manifest->routes.empty() &&
                             input_.manifest->upgrade.errors.is_on;
@@ -195,10 +197,7 @@ class Planner {
                        [&](const Change& change) { return change.target.host == host; });
   }
 
-  bool isCreated(const InstanceId& id) const {
-    return std::ranges::any_of(creates_,
-                               [&](const Change& one) { return one.target.instance == id; });
-  }
+  bool isCreated(const InstanceId& id) const { return created_.contains(id); }
 
   // What runs where it is not placed is removed in the end. It stops first if a new generation
   // needs its port, or must not run beside it.
@@ -238,6 +237,7 @@ class Planner {
                                mustStopFirst(*main)});
     } else {
       creates_.push_back({placed, {}, changeOf(main, input_.version)});
+      created_.insert(placed.instance);
       if (main == nullptr) plan_.first_there.insert(placed.instance);
     }
     appendTo(plan_.strays, strays);
@@ -316,6 +316,30 @@ class Planner {
     for (const auto& [number, wave] : waves) addWaves(wave, wave.size(), &Planner::addCreate);
   }
 
+  // No client depends on an instance that is down, so it needs no canary, batch or withdrawal.
+  void addRepairs() {
+    std::vector<Change> changes;
+    for (std::vector<Change>* list : {&creates_, &replacements_})
+      std::erase_if(*list, [&](const Change& one) {
+        if (!input_.before.down.contains(idOf(one))) return false;
+        changes.push_back(one);
+        return true;
+      });
+    if (changes.empty()) return;
+    std::ranges::sort(changes, {}, &Change::target);
+    const std::vector<InstanceId> ids = instancesOf(targetsOf(changes));
+    const bool publishes_first = input_.before.is_outage || observe(ids).duration == Millis(0);
+    Wave wave{titleOf(changes),
+              {StartStep{.items = targetsOf(changes), .is_repair = true, .publishes = publishes_first}}};
+    if (publishes_first)
+      wave.steps.insert(wave.steps.end(), {PublishStep{ids}, observe(ids)});
+    else
+      wave.steps.insert(wave.steps.end(), {observe(ids), PublishStep{ids}});
+    wave.steps.emplace(startsFirst(changes) ? wave.steps.end() : wave.steps.begin(),
+                       StopStep{oldOfAll(changes)});
+    plan_.waves.push_back(std::move(wave));
+  }
+
   // A batch that has all of them stays one wave.
   void addReplacements(size_t batch) {
     const size_t most = startsFirst(replacements_) ? SIZE_MAX : input_.batching.most_down;
@@ -334,15 +358,18 @@ class Planner {
       changes.resize(canary_);
     }
     const auto wave_of = [&](const std::vector<Change>& part) {
-      Title title;
-      for (const Change& one : part) title.add(one.target.instance, one.target.host, one.what);
-      Wave wave{title.text(), {}};
+      Wave wave{titleOf(part), {}};
       (this->*add_steps)(wave, part);
       return wave;
     };
     addBatches(changes, canary_, batch, most, wave_of, plan_);
   }
 
+  static std::string titleOf(const std::vector<Change>& changes) {
+    Title title;
+    for (const Change& one : changes) title.add(one.target.instance, one.target.host, one.what);
+    return title.text();
+  }
   static std::vector<Placed> targetsOf(const std::vector<Change>& changes) {
     std::vector<Placed> targets;
     for (const Change& change : changes) targets.push_back(change.target);
@@ -450,6 +477,7 @@ class Planner {
   std::set<const ObservedInstance*> orphans_;  // once the plan has published what it keeps
   std::set<Placed> placed_;
   std::vector<Change> creates_;
+  std::set<InstanceId> created_;  // those of creates_, also once addRepairs() has taken them
   std::vector<Change> replacements_;
   std::vector<Change> reloads_;
   std::set<Placed> handed_over_;  // sources that their handover removes
@@ -524,6 +552,13 @@ Plan planInBatches(const RestartInput& input,
 
 }  // namespace
 
+bool Wave::repairs() const {
+  return std::ranges::any_of(steps, [](const Step& step) {
+    const auto* start = std::get_if<StartStep>(&step);
+    return start != nullptr && start->is_repair;
+  });
+}
+
 Plan planOf(std::vector<Step> steps, std::string title) {
   Plan plan;
   plan.waves.push_back({std::move(title), std::move(steps)});
@@ -561,7 +596,7 @@ Plan planReload(RestartInput input) {
   const bool has_peers = !input.manifest->isJob() && input.total > 1;
   SignalStep rest;
   std::erase_if(input.instances, [&](const ObservedInstance& one) {
-    if (has_peers && one.running) return false;
+    if (has_peers && one.ready) return false;
     rest.items.push_back({one.id, one.host});
     return true;
   });

@@ -41,6 +41,8 @@ struct StartStep {  // new generations: allocate ports, render, start, await rea
                     // them
   std::vector<Placed> items;
   bool in_handover = false;  // until a CommitMoveStep, their shims start nothing by themselves
+  bool is_repair = false;    // the instances are down, so several start on a host at once
+  bool publishes = false;    // each as soon as it is ready, in place of the PublishStep that follows
 };
 // The new ones must stay ready and not restart for so long; 0: look once. Undo: nothing
 struct ObserveStep {
@@ -208,6 +210,8 @@ struct Wave {
   bool skips_watch = false;  // its instances were failing already
   // So many other instances must serve while this wave, or its undo, takes one down.
   size_t keeps = 0;
+
+  bool repairs() const;  // it replaces instances that are down
 };
 
 struct Plan {
@@ -223,6 +227,7 @@ struct Plan {
   bool watches_answers = false;  // the answers to visitors can end it
   bool guards_members = false;   // the members of its replica set are asked again before each wave
   bool heeds_lapses = false;     // a lapse of an instance that it has renewed can end it
+  bool is_recovery = false;      // it goes on past a bad host; see ops/plan/recovery_budget.h
   std::optional<ServiceState> before{};  // nullopt: the plan was made without asking the hosts
 
   bool empty() const { return waves.empty() && strays.empty(); }
@@ -272,6 +277,7 @@ struct PlanInput {
   // If set, more instances of an unchanged service start within these bounds, and not in batches.
   std::optional<StartBounds> scale_out{};
   bool only_adds = false;  // `placement` has only further instances of a spec that is deployed
+  bool is_recovery = false;  // instances that are down go first, and together
 };
 
 // `upgrade.canary` first of all. Creates (all at once when nothing of the service runs, else batch
@@ -315,7 +321,7 @@ struct RestartInput {
 // ports are passed sockets and clients have nowhere else to go, an instance stays published: they
 // wait in the socket's queue.
 Plan planRestart(const RestartInput& input);
-// The command `reload`, in the batches of a restart. Instances without a process come last.
+// The command `reload`, in the batches of a restart. Instances that are not ready come last.
 Plan planReload(RestartInput input);
 
 // What is published after each step of the plan that changes it, in their order; `before` is not

@@ -14,6 +14,11 @@ struct ServiceState {
   // Are failing, or have not outlasted the watch of a first batch since their last crash.
   std::set<InstanceId> crashing{};
   std::set<InstanceId> crashed{};  // in the last ten minutes
+  std::set<InstanceId> down{};     // are wanted, and unready or withdrawn
+  bool is_outage = false;          // instances are wanted, and none serves
+  // Every wanted instance has crashed or cannot start. One that runs and only fails its check has
+  // not, because the fault may be its database's.
+  bool has_crashed = false;
 };
 
 }  // namespace cctl

@@ -8,6 +8,7 @@
 #include "model/config/master_service.h"
 #include "model/config/spec.h"
 #include "ops/core/lost_instances.h"
+#include "ops/state/operator_state.h"
 
 namespace cctl::ops {
 namespace {
@@ -144,14 +145,22 @@ ServiceName ServiceFacts::application() const {
   return name.empty() ? service : ServiceName(name);
 }
 
+bool needsOpenVersion(const Desired& desired, const std::set<Version>& serving) {
+  return serving.contains(openChangeOf(desired).version) && !serving.contains(Version(desired.version));
+}
+
 ServiceFacts factsOf(const Snapshot& snapshot, const Inventory* inventory) {
+  std::set<Version> published;
+  for (const Endpoint& one : snapshot.published)
+    if (one.state == EndpointState::kReady) published.insert(one.version);
   return {.service = snapshot.service,
           .desired = snapshot.desired,
           .inventory = inventory,
           .drained = snapshot.drained,
           .lacks_host = std::ranges::any_of(snapshot.desired.placement, [&](const auto& one) {
             return !snapshot.hosts.contains(HostName(one.second));
-          })};
+          }),
+          .needs_open_version = needsOpenVersion(snapshot.desired, published)};
 }
 
 std::string openChangeText(const Desired& desired) {
@@ -188,7 +197,7 @@ Remedies forOpenChange(const ServiceFacts& facts) {
       return forBadChange(facts);
     case OpenKind::kDeploy:
       steps = undoDeploy(facts);
-      steps.push_back(finishDeploy(facts, open));
+      steps.insert(facts.needs_open_version ? steps.begin() : steps.end(), finishDeploy(facts, open));
       break;
     case OpenKind::kFirstDeploy:
     case OpenKind::kCanary:
@@ -227,13 +236,39 @@ Remedies forBadChange(const ServiceFacts& facts) {
   return {remedyByApi(facts, Aim::kUndo, "Roll back", "rollback", {{"change", mark.id}})};
 }
 
-Remedies forOutdatedInstance(const ServiceFacts& facts) {
-  NextStep update = commandStep("Update it", "apply " + facts.service.str());
-  if (!isPartlyRolledBack(facts.desired)) return {update};
-  update.do_first = "revert the manifest";
-  return {remedyByApi(facts, Aim::kFinish, "Finish", "rollback",
-                      {{"change", changeInEffect(facts.desired).undoes}}),
-          update};
+Remedies forOutdatedInstance(const ServiceFacts& facts, int index) {
+  Remedies steps = {commandStep("Update it", "apply " + facts.service.str())};
+  if (isPartlyRolledBack(facts.desired)) {
+    steps.front().do_first = "revert the manifest";
+    steps.insert(steps.begin(), remedyByApi(facts, Aim::kFinish, "Finish", "rollback",
+                                            {{"change", changeInEffect(facts.desired).undoes}}));
+  }
+  const auto& targets = facts.desired.targets;
+  if (targets.failed.contains(index) && targets.behind.size() < facts.desired.placement.size())
+    steps.push_back(stopRemedy(facts, index, "Take it out until its host is repaired"));
+  return steps;
+}
+
+Remedies forBadRollbackTarget(const ServiceFacts& facts, const Version& target) {
+  const std::vector<GoodSpec>& good = facts.desired.good;
+  const auto older = std::find_if(
+      std::ranges::find(good, target.str(), &GoodSpec::version), good.end(), [&](const GoodSpec& one) {
+        return one.version != target.str() && one.version != facts.desired.version;
+      });
+  if (older == good.end()) return {};
+  return {remedyByApi(facts, Aim::kUndo, "Go back further", "rollback", {{"version", older->version}})};
+}
+
+NextStep stopRemedy(const ServiceFacts& facts, int index, std::string label) {
+  return serviceStep(std::move(label), "stop", {facts.service, index});
+}
+
+Remedies forBadSpareHost(const HostName& host) {
+  return {commandStep(fmt::format("Keep all instances off {}", host), "drain " + host.str())};
+}
+
+std::string adviceOnShortfall(const ServiceName& service) {
+  return fmt::format("see 'clusterctl status {}', or accept that with --allow-degraded", service);
 }
 
 Remedies forFailure(const ServiceFacts& facts, std::optional<int> index) {
@@ -243,7 +278,7 @@ Remedies forFailure(const ServiceFacts& facts, std::optional<int> index) {
             remedyBySsh(facts, Aim::kRepair, "Restart",
                         fmt::format("restart {} --without-quorum", target))};
   // Its host has missed the stop, and `restart` would skip it.
-  if (index && facts.desired.held.contains(*index))
+  if (index && isStopped(facts.desired, *index))
     return {stepOf(Remedy::kReadLogs, target),
             remedyByApi(facts, Aim::kRepair, "Finish the stop", "stop", {}, index)};
   Remedies steps = {stepOf(Remedy::kReadLogs, target),
@@ -259,18 +294,22 @@ Remedies forCommonFailure(const ServiceFacts& facts, int index) {
   return steps;
 }
 
-Remedies forFailureOnHost(const ServiceFacts& facts, int index, const HostName& host) {
+Remedies forFailureOnHost(const ServiceFacts& facts, int index, const HostName& host,
+ bool can_move) {
   Remedies steps = forFailure(facts, index);
-  if (facts.lacks_quorum || facts.desired.held.contains(index)) return steps;
-  steps.insert(std::ranges::find(steps, Aim::kUndo, &NextStep::aim),
-               remedyByApi(facts, Aim::kRepair, "Try another host", "migrate",
-                           {{"from", host.str()}}, index));
+  if (facts.lacks_quorum || isStopped(facts.desired, index)) return steps;
+  const auto add = [&](NextStep step) {
+    steps.insert(std::ranges::find(steps, Aim::kUndo, &NextStep::aim), std::move(step));
+  };
+  if (can_move)
+    add(remedyByApi(facts, Aim::kRepair, "Try another host", "migrate", {{"from", host.str()}}, index));
+  add(stopRemedy(facts, index, fmt::format("Take it out until {} is repaired", host)));
   return steps;
 }
 
 Remedies forSharedLapse(const ServiceFacts& facts, int index) {
   Remedies steps = forCommonFailure(facts, index);
-  if (!facts.desired.held.contains(index))
+  if (!isStopped(facts.desired, index))
     steps.back().do_first = "rule out a cause that all instances share, such as their database";
   return steps;
 }

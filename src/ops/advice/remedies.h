@@ -18,6 +18,7 @@ struct ServiceFacts {
   std::set<HostName> drained{};
   bool lacks_host = false;  // one is unreachable
   bool lacks_quorum = false;
+  bool needs_open_version = false;  // of the open rollout; no instance serves the deployed one
 
   ServiceName application() const;
 };
@@ -32,13 +33,24 @@ Remedies forBlockedEdit(Remedies of_open_change);
 // Empty if there is nothing to return to, or the last change was itself a rollback, or was not one
 // of this service's spec.
 Remedies forBadChange(const ServiceFacts& facts);
-Remedies forOutdatedInstance(const ServiceFacts& facts);
+Remedies forOutdatedInstance(const ServiceFacts& facts, int index);
+// The next older good version, if there is one.
+Remedies forBadRollbackTarget(const ServiceFacts& facts, const Version& target);
+// Rollouts skip a stopped instance, so this gets round a host that may be at fault.
+NextStep stopRemedy(const ServiceFacts& facts, int index, std::string label);
+// For a host on which a new instance has failed.
+Remedies forBadSpareHost(const HostName& host);
+// For a refusal that protects the instances that serve.
+std::string adviceOnShortfall(const ServiceName& service);
 // Without an index, for the whole service.
 Remedies forFailure(const ServiceFacts& facts, std::optional<int> index);
 // For an instance that fails as all others do. A rollback comes before a restart.
 Remedies forCommonFailure(const ServiceFacts& facts, int index);
-// For an instance that fails while its peers serve on other hosts, and that can move.
-Remedies forFailureOnHost(const ServiceFacts& facts, int index, const HostName& host);
+// For an instance that fails while its peers serve on other hosts.
+Remedies forFailureOnHost(const ServiceFacts& facts, int index, const HostName& host,
+                          bool can_move = true);
+// For ServiceFacts::needs_open_version. `serving` has the versions of the instances that serve.
+bool needsOpenVersion(const Desired& desired, const std::set<Version>& serving);
 // For an instance that fails its readiness check together with all others. A restart cures no
 // cause that they share, and costs a replica that may still answer.
 Remedies forSharedLapse(const ServiceFacts& facts, int index);

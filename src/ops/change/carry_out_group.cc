@@ -4,12 +4,14 @@
 #include "base/text.h"
 #include "model/core/auto_account.h"
 #include "ops/advice/refusals.h"
+#include "ops/advice/remedies.h"
 #include "ops/artifacts/release_source.h"
 #include "ops/artifacts/retention.h"
 #include "ops/artifacts/spare_specs.h"
 #include "ops/artifacts/stage.h"
 #include "ops/artifacts/store_use.h"
 #include "ops/backup/backups.h"
+#include "ops/change/bad_hosts.h"
 #include "ops/change/decide.h"
 #include "ops/change/first_deploy.h"
 #include "ops/change/image_pins.h"
@@ -27,9 +29,11 @@
 #include "ops/guests/guest_plans.h"
 #include "ops/ingress/ingress_steps.h"
 #include "ops/masters/checkout_push.h"
+#include "ops/plan/host_fault.h"
 #include "ops/plan/rollback_targets.h"
 #include "ops/runs/deploy_hooks.h"
 #include "ops/runs/one_off.h"
+#include "ops/serving_checks/dependent_minimum.h"
 #include "ops/serving_checks/peers.h"
 
 namespace cctl::ops {
@@ -67,15 +71,20 @@ Result<void> pushRelease(GroupRun& run, const WantedService& wanted,
 }
 
 // A host that is lost meanwhile is skipped if the limits allow that, which changes the placement.
+// One that answers and fails may be left out.
 Result<Seen> pushReleases(GroupRun& run, Seen seen) {
-  for (const WantedService& wanted : run.wanted.services) {
+  for (WantedService& wanted : run.wanted.services) {
     const Intent& intent = intentOf(seen, wanted);
     const std::vector<HostConnection*> hosts = connectedOf(run.operation.fleet, intent.hosts);
-    const Result<void> pushed =
-        pushRelease(run, wanted, *seen.services.at(wanted.service).placement);
+    const SeenPlacement& placement = *seen.services.at(wanted.service).placement;
+    const Result<void> pushed = pushRelease(run, wanted, placement);
     if (pushed) continue;
     const bool may_skip = wanted.options.skip_unreachable || intent.limits.most_unreachable > 0;
-    if (!may_skip || !run.operation.fleet.noteLost(hosts)) return fail(pushed.error());
+    if (!may_skip || !run.operation.fleet.noteLost(hosts)) {
+      CCTL_TRY(HostErrors unfit, findUnfitHosts(run.operation, wanted, placement, pushed.error()));
+      if (unfit.empty()) continue;
+      wanted.unfit.merge(unfit);
+    }
     CCTL_TRY(Seen again, observeAndCheck(run, run.operation, Depth::kPlacement));
     return pushReleases(run, std::move(again));
   }
@@ -88,10 +97,11 @@ Result<ChangeRequest> prepareBeforeLock(GroupRun& run) {
   CCTL_TRY(const auto snapshot, connectFor(run.operation, run.wanted));
   Operation& observer = snapshot->operation();
   CCTL_TRY(Seen seen, observeAndCheck(run, observer, Depth::kPlacement));
-  const auto lacks_view = [&](const WantedService& one) {
-    return !one.options.skip_unreachable && !unreachableViews(observer, one.service).empty();
+  const auto may_be_refused = [&](const WantedService& one) {
+    return !one.options.takes_over.empty() || guardsServing(*one.inventory, one.manifest()) ||
+           (!one.options.skip_unreachable && !unreachableViews(observer, one.service).empty());
   };
-  if (std::ranges::any_of(run.wanted.services, lacks_view))
+  if (std::ranges::any_of(run.wanted.services, may_be_refused))
     CCTL_CHECK(observeAndCheck(run, observer, Depth::kPreview));
   for (const WantedService& one : run.wanted.services) {
     CCTL_CHECK(confirmSecretsOfNewcomer(observer, one, intentOf(seen, one)));
@@ -103,6 +113,7 @@ Result<ChangeRequest> prepareBeforeLock(GroupRun& run) {
   const WantedService& first = run.wanted.services.front();
   ChangeRequest request{first.action, {}, first.options.lock_wait, first.version.str()};
   request.takes_over = first.options.takes_over;
+  request.is_of_apply = first.is_of_apply;
   std::set<HostName> hosts;
   for (const WantedService& one : run.wanted.services) {
     const Intent& intent = intentOf(placed, one);
@@ -219,7 +230,7 @@ Result<std::vector<Planned>> decideUnderLock(GroupRun& run, const Seen& seen) {
 
 // Runs `check` on each new rendering, and then pre_deploy. Returns their failures.
 Result<std::vector<InstanceFailure>> runCommandsBefore(const WantedService& wanted,
-                                                       const Planned& planned,
+                                                       Planned& planned,
                                                        const Effects& effects) {
   const Intent& intent = planned.intent;
   std::vector<InstanceFailure> failures;
@@ -232,8 +243,13 @@ Result<std::vector<InstanceFailure>> runCommandsBefore(const WantedService& want
   };
   if (std::ranges::any_of(observed, &ObservedInstance::running) &&
       std::ranges::none_of(observed, changes_user)) {
-    CCTL_TRY(failures, checkRenderings(effects, intent.setting, renewedBy(planned.plan)));
+    failures = checkRenderings(effects, intent.setting, renewedBy(planned.plan));
   }
+  if (effects.operation().isCancelled() && !failures.empty())
+    return fail(Code::kCancelled, "interrupted");
+  if (!failures.empty() && leaveOutFailedChecks(failures, planned)) failures.clear();
+  for (const InstanceFailure& one : failures)
+    if (!one.cause.message.empty()) return fail(one.cause);
   if (!failures.empty() || !wanted.hasHooks() || !intent.canRunHooks()) return failures;
 
   CCTL_TRY(const auto failure, runPreDeploy(effects, planned, wanted.options.repeat_hooks));
@@ -290,6 +306,16 @@ void warnAfterRollout(Operation& operation, const WantedService& wanted, const P
                                          service));
 }
 
+// Notes what serves now, and how to get round a host that may be at fault.
+void describeFailure(Operation& operation, const Planned& planned, DeployOutcome& outcome) {
+  if (planned.intent.manifest().isJob()) return;
+  const auto peers = observePeers(operation, outcome.service, {outcome.skipped.begin(), outcome.skipped.end()});
+  if (!peers) return;
+  auto& serving = outcome.serving.emplace();
+  for (const InstanceId& id : peers->serving) ++serving[peers->snapshot.endpointOf(id.index)->version];
+  outcome.next = adviseOnFailures(planned, peers->snapshot, outcome.failures, !outcome.error);
+}
+
 struct GroupResult {
   std::vector<PlanOutcome> outcomes{};  // in the order of the plans
   std::optional<Error> guests_down{};   // why the guests did not start again
@@ -325,15 +351,23 @@ void followUpCommits(GroupRun& run, const Change& change, const std::vector<Plan
   Operation& operation = run.operation;
   const auto& [done, guests_down] = executed;
   std::set<ServiceName> committed;
+  const bool has_failure =
+      std::ranges::any_of(done, [](const auto& one) { return one.error || !one.failures.empty(); });
   for (size_t i = 0; i < plans.size(); ++i) {
     const WantedService& wanted = run.wanted.services[i];
     run.outcomes[i].takeResult(plans[i], done[i]);
+    if (has_failure) describeFailure(operation, plans[i], run.outcomes[i]);
     if (guests_down && wanted.service == data.owners.front().instance.service)
       run.outcomes[i].error = withGuestsDown(done[i].error, *guests_down);
     if (!done[i].went_through) continue;
     for (const std::string& route : run.outcomes[i].routes)
       operation.events.step(wanted.service.str(), route);
     warnAfterRollout(operation, wanted, plans[i]);
+    if (has_failure && wanted.hasHooks() && wanted.manifest().hooks.post_deploy &&
+        !wanted.options.canary_only)
+      operation.events.warning(wanted.service.str(),
+                               "post_deploy has not run, because an instance has failed; the same "
+                               "deploy runs it once every instance is ready or stopped");
     recordDeployedSecrets(operation, wanted, plans[i]);
     if (wanted.from_checkout) committed.insert(wanted.service);
   }
@@ -341,9 +375,7 @@ void followUpCommits(GroupRun& run, const Change& change, const std::vector<Plan
   if (const WantedService& first = run.wanted.services.front();
       first.from_job && !committed.empty())
     sendJobSettings(operation, *first.inventory, *first.from_job);
-  if (std::ranges::none_of(done,
-                           [](const auto& one) { return one.error || !one.failures.empty(); }))
-    runCommandsAfter(run, change, plans);
+  if (!has_failure) runCommandsAfter(run, change, plans);
   for (size_t i = 0; i < plans.size(); ++i)
     run.outcomes[i].backups = makeFirstBackups(operation, plans[i], done[i]);
 }
@@ -400,6 +432,7 @@ Result<void> changeUnderLock(GroupRun& run, Change& change) {
       any.error = {Code::kRolledBack, failures.front().text()};
       any.not_begun = true;
     }
+    describeFailure(run.operation, plans[i], run.outcomes[i]);
     return {};
   }
   const ImagePins pins(run.operation, plans);
@@ -423,6 +456,17 @@ Result<void> checkNotRolledBack(const GroupRun& run, const Change& change) {
   return {};
 }
 
+// A refusal is no failed deploy, which a later rollback would take for the change to undo. But a
+// rollout that this command has interrupted does not go on, so something has changed.
+Error noteRefusal(const GroupRun& run, Change& change, Error error) {
+  if (error.code != Code::kRefused) return error;
+  for (const WantedService& one : run.wanted.services)
+    change.note(one.service, {change.lease(one.service).holder().from, "", {}});
+  if (run.wanted.services.front().options.takes_over.empty()) return error;
+  return {Code::kPartial,
+          error.message + "\nthe rollout that was running is interrupted; see 'clusterctl status'"};
+}
+
 }  // namespace
 
 Result<Changed> pushThenLock(GroupRun& run) {
@@ -430,7 +474,7 @@ Result<Changed> pushThenLock(GroupRun& run) {
   return runTransaction(run.operation, request, [&](Change& change) -> Result<ChangeEnd> {
     const Result<void> changed = changeUnderLock(run, change);
     CCTL_CHECK(checkNotRolledBack(run, change));
-    CCTL_CHECK(changed);
+    if (!changed) return fail(noteRefusal(run, change, changed.error()));
     for (const DeployOutcome& one : run.outcomes) change.finish(one.service, one.end());
     return ChangeEnd();
   });

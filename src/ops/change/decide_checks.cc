@@ -19,6 +19,7 @@
 #include "ops/ingress/ingress_rules.h"
 #include "ops/ingress/passing_routes.h"
 #include "ops/plan/recovery.h"
+#include "ops/plan/unfit_hosts.h"
 #include "ops/ports/exposure.h"
 #include "ops/rendering/container_network.h"
 #include "protocol/ingress.h"
@@ -445,6 +446,8 @@ constexpr CheckRow kChecks[] = {
     {Known::kPlan,       Applies::kToSpec,  Severity::kRefusal,  formerHostsAreListed},
     {Known::kPlan,       Applies::kToSpec,  Severity::kWarning,  majorityRuns},
     {Known::kPlan,       Applies::kToSpec,  Severity::kRefusal,  [](Check& c) { c.require(checkMembersAllow(c.planned())); }},
+    {Known::kPlan,       Applies::kToSpec,  Severity::kRefusal,  [](Check& c) { c.require(checkRemovalsSpare(c.planned())); }},
+    {Known::kPlan,       Applies::kToSpec,  Severity::kRefusal,  [](Check& c) { c.require(checkMayLeaveOut(c.planned())); }},
     {Known::kPlan,       Applies::kToSpec,  Severity::kRefusal,  linksFitPrimary},
 };
 // clang-format on

@@ -114,8 +114,8 @@ void buildFitsCluster(Check& c) {
 void maintenanceIsUndisturbed(Check& c) {
   const Desired& desired = c.planned().snapshot.desired;
   const auto is_stopped_by_other = [&](const auto& one) {
-    return desired.held.contains(one.first) &&
-           desired.held.at(one.first).by != c.cluster.identity.text();
+    const Held* stop = stopOf(desired, one.first);
+    return stop != nullptr && stop->by != c.cluster.identity.text();
   };
   if (c.cluster.in_master && (c.wanted.options.version_only || c.wanted.from_job) &&
       !desired.placement.empty() && std::ranges::count(c.plan.hooks, DeployHook::kPreDeploy) > 0 &&
@@ -126,7 +126,7 @@ void maintenanceIsUndisturbed(Check& c) {
             "{0}: nothing was changed: {1} has stopped it, and pre_deploy could change its data "
             "meanwhile; repeat this after 'clusterctl start {0}'; a job that is part of the "
             "maintenance {2}",
-            c.application(), desired.held.begin()->second.by,
+            c.application(), stopOf(desired, desired.placement.begin()->first)->by,
             c.wanted.from_job ? "needs a token without --settings" : "omits --version-only"));
 }
 

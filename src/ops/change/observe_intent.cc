@@ -172,7 +172,7 @@ Result<void> addMoves(Operation& operation, const WantedService& wanted, const D
   std::set<HostName> lost;
   const bool gives_up = wanted.options.without_data || wanted.restore;
   for (const Move& move : moves) {
-    if (desired.held.contains(move.id.index)) {
+    if (isStopped(desired, move.id.index)) {
       CCTL_TRY(const HostMark mark, readHostMark(operation.registers, move.from));
       if (std::ranges::count(mark.stopped, move.id) > 0) intent.released.insert(move.id.index);
     }
@@ -204,7 +204,7 @@ Result<void> addStops(Operation& operation, const WantedService& wanted, const D
                       Intent& intent) {
   if (!isWhollyStopped(desired)) return {};
   if (wanted.starts_if_stopped) {
-    for (const auto& [index, held] : desired.held) intent.released.insert(index);
+    intent.released.merge(stoppedIndexes(desired));
     return {};
   }
   const Placement before = placementOf(wanted.service, desired);
@@ -214,7 +214,7 @@ Result<void> addStops(Operation& operation, const WantedService& wanted, const D
   for (const auto& [id, host] : before)
     if (marks.contains(host) && std::ranges::count(marks.at(host).stopped, id) > 0) return {};
   for (const Placed& one : added)
-    intent.stay_stopped[one.instance.index] = desired.held.begin()->second;
+    intent.stay_stopped[one.instance.index] = *stopOf(desired, before.front().instance.index);
   return {};
 }
 
@@ -300,6 +300,8 @@ Result<SeenPlacement> observeIntent(Operation& operation, const WantedService& w
                 .stateful = wanted.stateful,
                 .only_adds = wanted.only_adds,
                 .scale = wanted.only_adds ? wanted.scale : scaleFor(desired, wanted.manifest())};
+  intent.unfit = wanted.unfit;
+  intent.skips_unfit = wanted.options.skip_unreachable && !wanted.isMove();
   if (wanted.options.canary_only) {
     const Batch canary = wanted.manifest().upgrade.canary.value_or(Batch());
     intent.canary_only =

@@ -2,8 +2,10 @@
 
 #include <algorithm>
 #include "base/append.h"
+#include "model/render/render.h"
 #include "ops/advice/remedies_fixed.h"
 #include "ops/artifacts/specs.h"
+#include "ops/core/observe.h"
 #include "ops/core/recent_reads.h"
 #include "ops/data/data_copy.h"
 #include "ops/guests/guests.h"
@@ -184,6 +186,29 @@ Result<void> returnToData(Placer& p, std::set<HostName> given_up, NewPlacement& 
   return {};
 }
 
+// `usual` is what placeAll() has made of the instances. A service that is stateful or lists its
+// `peers` keeps that, and loses its highest indexes.
+Result<Placement> withoutSurplus(Placer& p, const Desired& desired, const NewPlacement& usual) {
+  const Manifest& manifest = p.wanted.manifest();
+  const Inventory& inventory = *p.wanted.inventory;
+  if (!manifest.place.count || usual.after.size() >= usual.before.size() || p.wanted.stateful ||
+      usesPeers(manifest, inventory.templates))
+    return usual.before;
+  CCTL_TRY(Snapshot snapshot, observeService(p.operation, p.wanted.service));
+  snapshot.desired = desired;
+  SurplusRules rules{manifest, usual.after.size(), inventory.services};
+  const std::vector<HostName> eligible = eligibleHosts(inventory, manifest);
+  for (const auto& [id, host] : usual.before)
+    if (std::ranges::count(eligible, host) == 0) rules.must_leave.insert(id.index);
+  for (const Placed& one : instancesNotIn(usual.before, usual.after))
+    rules.preferred.insert(one.instance.index);
+  CCTL_TRY(const Placement surplus, chooseSurplus(snapshot, rules));
+  const Placement staying = instancesNotIn(usual.before, surplus);
+  if (const std::string text = crowdingAfter(usual.before, staying); !text.empty() && rules.must_leave.empty())
+    p.operation.warnOnce(p.wanted.service.str(), text);
+  return staying;
+}
+
 Result<NewPlacement> placeInstancesOf(Placer& p, const Desired& desired) {
   NewPlacement placement{placementOf(p.wanted.service, desired), {}};
   if (p.wanted.isMove()) {
@@ -209,15 +234,12 @@ Result<NewPlacement> placeInstancesOf(Placer& p, const Desired& desired) {
   CCTL_TRY(placement.after, placeBeside(p, placement.before));
   if (placement.after == placement.before) return placement;
   CCTL_TRY(const std::set<HostName> down, findDownHosts(p, placement.before));
-  if (!down.empty() && p.wanted.manifest().place.count) {
-    const Placement staying =
-        p.wanted.stateful ? placement.before
-                          : withoutSurplusOn(down, placement.before, placement.after.size());
+  CCTL_TRY(const Placement staying, withoutSurplus(p, desired, placement));
+  if (p.wanted.manifest().place.count && (!down.empty() || staying != placement.before)) {
     CCTL_TRY(placement.after, placeBeside(p, staying, down));
   }
   if (p.wanted.stateful && !instancesNotIn(placement.after, placement.before).empty())
     CCTL_CHECK(returnToData(p, down, placement));
-  CCTL_CHECK(checkAnyStaysUp(p.wanted.service, desired, placement.after, down));
   if (p.wanted.manifest().place.count)
     for (const HostChoice& choice : p.choices) reportChoice(p.operation, choice);
   return placement;

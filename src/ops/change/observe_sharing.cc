@@ -50,7 +50,7 @@ Result<void> addUsersOfData(Operation& operation, const Placed& data, bool leave
     const std::string lines =
         linesInPlaceOfMounts(services->at(service), data.instance, (*host)->root);
     for (const Placed& one : placementOf(service, desired))
-      if (!lines.empty() && one.host == data.host && !desired.held.contains(one.instance.index))
+      if (!lines.empty() && one.host == data.host && !isStopped(desired, one.instance.index))
         seen.mounters.push_back({one, data.instance, (*host)->root, lines});
   }
   return {};

@@ -36,6 +36,9 @@ void DeployOutcome::takeResult(const Planned& of, const PlanOutcome& done) {
   change = of.intent.change.id;
   error = done.error;
   failures = done.failures;
+  const Limits& limits = of.intent.limits;
+  if (of.plan.is_recovery && done.lost.size() + limits.skipped.size() > limits.most_unreachable)
+    for (InstanceFailure& one : failures) one.exceeds_budget = true;
   unrecorded = done.unrecorded;
   ended_runs = done.results.ended_runs;
   shares = done.results.shares;
@@ -83,12 +86,16 @@ DeployOutcome combineOutcomes(const DeployOutcomes& outcomes) {
     if (all.shares.empty()) all.shares = one.shares;
     if (!all.post_deploy) all.post_deploy = one.post_deploy;
     appendTo(all.backups, one.backups);
+    for (const NextStep& step : one.next)
+      if (std::ranges::count(all.next, step) == 0) all.next.push_back(step);
     all.instances += one.instances;
     all.ready += one.ready;
     all.canary_waits |= one.canary_waits;
     if (all.unfinished.empty()) all.unfinished = one.unfinished;
+    if (one.serving && one.serving->empty() && !one.plan.empty()) all.serving = one.serving;
     if (severityOf(one.error) <= severityOf(all.error)) continue;
     all.error = one.error;
+    all.serving = one.serving;
     all.unrecorded = one.unrecorded;
     all.interrupted_as_before = one.interrupted_as_before;
   }

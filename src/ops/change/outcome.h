@@ -29,6 +29,9 @@ struct DeployOutcome : ChangeOutcome {
   std::string shares;                  // of failed requests, on the new and the old instances
   std::optional<InstanceFailure> post_deploy;  // its failure; the rollout stays
   std::vector<InstanceFailure> backups;        // that have failed or must be restored; the same
+  // After a failure: how many instances of each version serve. Nullopt if that is unknown.
+  std::optional<std::map<Version, size_t>> serving;
+  Remedies next;  // ways round the failures
 
   std::vector<InstanceFailure> laterFailures() const;  // those two
 

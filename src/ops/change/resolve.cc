@@ -237,6 +237,7 @@ Result<Wanted> resolve(Operation& operation, const ApplyRequest& request,
   for (const ServiceName& service : services) {
     if (!isAppliedBy(request, inventory, service)) continue;
     WantedService one = wantedFromInventory(operation, service, "apply", {request});
+    one.is_of_apply = true;
     one.from_checkout = one.requires_dependencies = true;
     one.may_restore_secrets = request.service.has_value();
     if (request.approved.contains(service)) one.approved = request.approved.at(service);

@@ -58,7 +58,7 @@ std::vector<EmptyDataPath> findEmptyDataPaths(Operation& operation, FileSurvey& 
   std::vector<EmptyDataPath> found;
   for (const auto& [name, path] : dataVariablesOf(manifest))
     for (const Placed& where : placementOf(manifest.service, desired))
-      if (had_value(name) && before[name] != path && !desired.held.contains(where.instance.index) &&
+      if (had_value(name) && before[name] != path && !isStopped(desired, where.instance.index) &&
           isEmptyPartOfVolume(operation, survey, *manifest.container, where, path))
         found.push_back({where.instance, name, path});
   return found;

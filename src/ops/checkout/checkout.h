@@ -107,7 +107,8 @@ bool hasNewFiles(Operation& operation, const std::set<ServiceName>& services);
 bool hasNewSecrets(Operation& operation, const ServiceName& service, const SecretValues& secrets);
 
 // Such a text for each of its secrets that has changed since then, and one for its variables.
-std::vector<std::string> findChangedValues(Operation& operation, const ServiceName& service,
+// The keys are "vars" and "secret.NAME".
+std::map<std::string, std::string> findChangedValues(Operation& operation, const ServiceName& service,
                                            WallTime since);
 
 // Such a text if a colleague has deployed the service from a manifest that this checkout's git

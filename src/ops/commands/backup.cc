@@ -106,7 +106,7 @@ Sent sentByRestore(Operation& operation, const RunSetting& deployed, const Manif
 void warnBeforeRestore(Operation& operation, const RunSetting& setting, const Desired& desired,
                        const RestoreDataRequest& request, const RestoreChoice& choice) {
   const InstanceId& id = choice.move.id;
-  if (desired.held.contains(id.index))
+  if (isStopped(desired, id.index))
     operation.events.warning(id.text(),
                              "was stopped by an operator; the restore starts and publishes it");
   if (request.with_version && !choice.rolls_back)

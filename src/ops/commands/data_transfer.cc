@@ -158,7 +158,7 @@ Result<void> startIfMissing(Operation& operation, Lease& lease, const Placed& wh
   if (!snapshot.desired.placement.contains(id.index))
     return recordDataOwners(operation.registers, {where}, operation.runtime().wall());
   if (snapshot.current(where.host, id.index) != nullptr ||
-      snapshot.desired.held.contains(id.index) || snapshot.desired.spec_digest.empty())
+      isStopped(snapshot.desired, id.index) || snapshot.desired.spec_digest.empty())
     return {};
   CCTL_TRY(const PlanOutcome started, startRenewed(operation, lease, snapshot.desired, {where}));
   if (started.error) return fail(*started.error);

@@ -29,7 +29,7 @@ void chooseMoves(Operation& operation, const DrainRequest& request, const HostMa
                            id.service, desired.unfinished())});
     else if (request.on_stuck == OnStuck::kStop && std::ranges::count(mark.stopped, id) > 0)
       outcome.stuck.push_back({id, fmt::format("{} was to be stopped before", id)});
-    else if (desired.held.contains(id.index))
+    else if (isStopped(desired, id.index))
       outcome.held.push_back(id);
     else if (request.keep_data && manifest.stateful)
       outcome.stuck.push_back({id, fmt::format("{} stays with its data", id)});

@@ -13,7 +13,7 @@ std::string whyNotInterruptible(const LockState& lock, const Desired& desired, b
   if (holder.goesBack()) return "it is being rolled back already, by " + whose;
   if (!holder.bringsSpec() || holder.to.empty())
     return fmt::format("{} is no rollout; wait for it, or see 'clusterctl lock show'", whose);
-  if (spares_apply && !holder.isDeploy())
+  if (spares_apply && (holder.is_of_apply || !holder.isDeploy()))
     return fmt::format("{} is an apply, which only a token of the role operate may interrupt",
                        whose);
   if (desired.targets.open && desired.targets.open->moves_data)

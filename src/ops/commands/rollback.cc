@@ -11,9 +11,12 @@
 #include "ops/artifacts/specs.h"
 #include "ops/checkout/checkout.h"
 #include "ops/commands/interruption.h"
+#include "ops/commands/rollback_kept.h"
 #include "ops/core/command_snapshot.h"
 #include "ops/core/contacts.h"
+#include "ops/core/observe.h"
 #include "ops/plan/rollback_targets.h"
+#include "ops/serving/availability.h"
 #include "ops/state/history.h"
 #include "ops/state/lock.h"
 #include "ops/state/superseded.h"
@@ -141,6 +144,18 @@ void readOpenChange(Earlier& earlier, bool is_named) {
       }
 }
 
+// While every instance crashes, the operator wants to leave the deployed version, whatever hotfix
+// has failed since.
+bool isAnyCrashing(Operation& operation, const ServiceName& process) {
+  const Inventory& inventory = operation.inventory();
+  return std::ranges::any_of(inventory.processesOf(inventory.applicationOf(process)), [&](const ServiceName& one) {
+    const Result<Snapshot> snapshot = observeService(operation, one);
+    if (!snapshot) return false;
+    const std::vector<HostName> hosts = hostsOf(placementOf(one, snapshot->desired));
+    return stateOf(*snapshot, {hosts.begin(), hosts.end()}).has_crashed;
+  });
+}
+
 Result<void> findEarlier(Operation& operation, bool has_version, bool is_named,
                          const std::optional<RunningRollout>& interrupted, Earlier& found) {
   const Desired& desired = found.desired;
@@ -148,6 +163,8 @@ Result<void> findEarlier(Operation& operation, bool has_version, bool is_named,
   if (!has_version && !is_named && open.kind == OpenKind::kNone && !desired.good.empty()) {
     if (!interrupted) {
       CCTL_TRY(found.failed, triedInVain(operation, desired, found.service));
+      if (!found.failed.empty() && desired.good.size() > 1 && isAnyCrashing(operation, found.service))
+        found.failed.clear();
     } else if (!interrupted->hasTakenEffect(found.service, desired)) {
       found.failed = interrupted->holders.begin()->second.to;
     }
@@ -226,24 +243,6 @@ void warnOfHiddenValues(Operation& operation, const WantedService& wanted,
                         name));
 }
 
-// When the first of the changes that the rollback undoes took place.
-WallTime firstUndoneAt(const Desired& desired, const GoodSpec& target) {
-  WallTime first = changeInEffect(desired).at;
-  for (const GoodSpec& good : desired.good)
-    if (good.at > target.at) first = std::min(first, good.at);
-  return std::max(first, target.at);
-}
-
-void warnOfKeptValues(Operation& operation, const Earlier& earlier, const GoodSpec& target) {
-  const ServiceName application = operation.inventory().applicationOf(earlier.service);
-  for (const std::string& change :
-       findChangedValues(operation, earlier.service, firstUndoneAt(earlier.desired, target)))
-    operation.warnOnce(application.str(),
-                       fmt::format("a rollback does not undo {}; if that is the fault, correct it, "
-                                   "and run 'clusterctl apply {}'",
-                                   change, application));
-}
-
 void announceRollback(Operation& operation, const Desired& desired,
                       const RollbackOutcome& outcome) {
   const OpenChange open = openChangeOf(desired);
@@ -283,10 +282,6 @@ void continuePartialRollback(const Desired& newest, std::vector<Earlier>& proces
 void warnOfSkippedChange(Operation& operation, const Earlier& earlier, const Version& target) {
   const Desired& desired = earlier.desired;
   if (earlier.is_unfinished) return;
-  if (desired.changes.has_newer_values)
-    operation.warnOnce("",
-                       "the last rollout changed only variables or secrets, which a rollback "
-                       "keeps; this undoes the change before it");
   if (!desired.changes.last && desired.good.size() == kMostGood && target.str() != desired.version)
     operation.warnOnce(
         "", fmt::format("an older clusterctl made the last change, and kept no earlier settings "
@@ -341,8 +336,8 @@ Result<void> checkRoutesStayOpen(const DeployRequest& request, const Earlier& ea
   return {};
 }
 
-Result<WantedService> resolveProcess(Operation& operation, const DeployRequest& request,
-                                     const Earlier& earlier, const GoodSpec& good) {
+Result<WantedService> resolveProcess(Operation& operation, Operation& seen, const DeployRequest& request,
+                                     const Earlier& earlier, const GoodSpec& good, RollbackOutcome& outcome) {
   auto fetched = findSpec(operation, earlier.service, good, earlier.hosts);
   if (!fetched && fetched.error().code == Code::kNotFound)
     fetched.error().message +=
@@ -350,6 +345,7 @@ Result<WantedService> resolveProcess(Operation& operation, const DeployRequest& 
         fmt::format("; 'clusterctl deploy {} {}' returns to that version with today's manifest",
                     request.service, good.version);
   CCTL_TRY(Spec spec, std::move(fetched));
+  const Spec recorded = spec;
   if (earlier.now) {
     CCTL_CHECK(checkRoutesStayOpen(request, earlier, good, spec));
     // A deployed spec without routes has no passwords to keep, so the manifest's count.
@@ -359,6 +355,7 @@ Result<WantedService> resolveProcess(Operation& operation, const DeployRequest& 
     }
     CCTL_TRY(spec, specToReturnTo(spec, earlier.now->manifest, earlier.keeps_host_names));
   }
+  reportKept(seen, earlier.desired, good, recorded, spec, outcome.kept);
   WantedService wanted =
       wantedFromInventory(operation, earlier.service, ChangeRecord::kGoesBack, request);
   wanted.version = spec.version;
@@ -396,6 +393,11 @@ Result<std::vector<WantedService>> chooseSharedInputs(const Inventory* first, Op
         (has_variables || has_group) &&
         (&operation.inventory() != first || !checkoutApplies(operation, CheckoutUse::kIfCurrent));
     one.keeps_variables = keeps && has_variables;
+    // The inventory may have the very value that the unfinished rollout was spreading.
+    if (has_variables && !keeps) {
+      CCTL_TRY(const Desired desired, readDesired(operation.registers, one.service));
+      one.keeps_variables = !one.options.takes_over.empty() || openChangeOf(desired).changesSpec();
+    }
     if (keeps && has_group) CCTL_CHECK(keepGroup(operation, one));
   }
   return services;
@@ -472,7 +474,7 @@ Result<void> returnToTargets(Operation& operation, Operation& seen, Operation& r
     const Desired& desired = processes[i].desired;
     outcome.leaves_process |= !targets[i] && desired.placement.size() > desired.held.size();
     if (!targets[i]) continue;
-    CCTL_TRY(WantedService one, resolveProcess(operation, request, processes[i], *targets[i]));
+    CCTL_TRY(WantedService one, resolveProcess(operation, seen, request, processes[i], *targets[i], outcome));
     CCTL_CHECK(resolveDeployedRelease(releases, one));
     const std::string digest = specDigest(*one.inventory, one.manifest(), one.version);
     // While this waited for the lock, say, another version may have come to a good end.
@@ -480,7 +482,6 @@ Result<void> returnToTargets(Operation& operation, Operation& seen, Operation& r
       one.approve = std::bind_front(checkStillDue, std::cref(processes[i]), change, digest);
     addSettings(processes[i], one, outcome);
     warnOfHiddenValues(operation, one, outcome.settings);
-    warnOfKeptValues(seen, processes[i], *targets[i]);
     if (!version) warnOfSkippedChange(operation, processes[i], one.version);
     const Manifest* today = inventory.findService(one.service);
     outcome.differs |= !today || specDigest(inventory, *today, one.version) != digest;

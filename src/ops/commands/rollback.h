@@ -13,6 +13,7 @@ struct RollbackOutcome {
   bool differs = false;  // from what the inventory says today: the next deploy undoes it
   std::string change;    // the ID of the one that it undoes, if it is known
   std::vector<std::string> settings;  // the names of those that change
+  std::vector<std::string> kept;      // the names of newer settings and values that stay
   bool leaves_process = false;        // one that has never had that version keeps running
   std::string done;                   // why the named change needs no rollback any more
 };

@@ -18,6 +18,7 @@
 #include "ops/plan/ownership.h"
 #include "ops/plan/targets.h"
 #include "ops/rendering/deployed.h"
+#include "ops/serving/availability.h"
 
 namespace cctl::ops {
 namespace {
@@ -100,12 +101,15 @@ Result<void> checkAsResolved(const Desired& resolved, const Snapshot& now) {
               now.service);
 }
 
-Result<Placement> placeAdded(Operation& operation, const Resizing& resizing) {
+// The `bad` hosts keep their instances, and get no further ones.
+Result<Placement> placeAdded(Operation& operation, const Resizing& resizing,
+ const std::set<HostName>& bad) {
   const Inventory& inventory = *resizing.deployed.inventory;
   const Placement before = placementOf(resizing.service(), resizing.desired);
   CCTL_TRY(const AllDesired all, readAllDesired(operation.registers));
   CCTL_TRY(Occupancy occupancy, occupancyForMoves(operation, all, &resizing.manifest()));
   CCTL_CHECK(markUnreachable(operation, occupancy));
+  for (const HostName& host : bad) occupancy.conditionOf(host).is_down = true;
   Result<Placing> placing;
   chooseBySize(operation, inventory, resizing.manifest(), occupancy, [&] {
     placing = placeAll({.inventory = inventory,
@@ -124,9 +128,9 @@ Result<Placement> placeAdded(Operation& operation, const Resizing& resizing) {
 }
 
 Result<ScaleOutcome> grow(Operation& operation, const ScaleRequest& request,
-                          const Resizing& resizing) {
+                          const Resizing& resizing, const std::set<HostName>& bad) {
   ScaleOutcome outcome = resizing.outcome;
-  CCTL_TRY(outcome.added, placeAdded(operation, resizing));
+  CCTL_TRY(outcome.added, placeAdded(operation, resizing, bad));
   ServiceMoves additions(request.service, resizing.desired);
   additions.target = deployedTarget(resizing.desired);
   for (const auto& [id, host] : outcome.added) additions.moves.push_back({id, host, host});
@@ -139,6 +143,9 @@ Result<ScaleOutcome> grow(Operation& operation, const ScaleRequest& request,
   CCTL_TRY(const DeployOutcomes done, rollOut(operation, withMoves(std::move(wanted), additions)));
   static_cast<ChangeOutcome&>(outcome) = done.front();
   outcome.held = done.front().plan.held;
+  std::erase_if(outcome.added, [&](const Placed& one) {
+    return outcome.error || std::ranges::count(outcome.failures, one.instance, &InstanceFailure::id) > 0;
+  });
   return outcome;
 }
 
@@ -150,14 +157,23 @@ Result<Planned> planShrinking(Operation& operation, const ScaleRequest& request,
   CCTL_CHECK(checkAsResolved(resizing.desired, snapshot));
   CCTL_TRY(const ServiceMap* clients, servicesAsDeployed(operation));
   const Upgrade& upgrade = resizing.manifest().upgrade;
-  const int least = operation.allows_degraded ? 0 : std::max(upgrade.min_serving, 1);
   Intent intent{.action = Action::kWithdraw,
                 .setting = resizing.deployed,
                 .limits = {.most_unreachable = kAnyNumber,
                            .tolerates_stale_views = request.skip_unreachable,
                            .budgeted = false}};
-  CCTL_TRY(intent.instances, chooseSurplus(snapshot, static_cast<size_t>(resizing.outcome.count),
-                                           static_cast<size_t>(least), *clients));
+  CCTL_TRY(intent.instances, chooseSurplus(snapshot, {resizing.manifest(),
+                                                      static_cast<size_t>(resizing.outcome.count), *clients}));
+  for (const Placed& one : intent.instances)
+    if (openChangeOf(snapshot.desired).isCanary(one.instance.index))
+      return fail(Code::kRefused, "{}: nothing was changed: {}", request.service,
+                  withRemedies("this would remove a waiting canary", forOpenChange(factsOf(snapshot))));
+  CCTL_CHECK(checkMaySpare(snapshot, resizing.manifest(),
+                           dipOf(instancesOf(intent.instances), findServing(snapshot), "removing"), true,
+                           operation.allows_degraded));
+  const Placement before = placementOf(request.service, snapshot.desired);
+  if (const std::string text = crowdingAfter(before, instancesNotIn(before, intent.instances)); !text.empty())
+    operation.warnOnce(request.service.str(), text);
   for (const auto& [id, host] : intent.instances) {
     if (snapshot.hosts.contains(host)) continue;
     intent.limits.skipped.push_back(host);
@@ -213,23 +229,61 @@ Result<ScaleOutcome> shrink(Operation& operation, const ScaleRequest& request,
   return outcome;
 }
 
-}  // namespace
-
-Result<ScaleOutcome> scale(Operation& operation, const ScaleRequest& request) {
+// The hosts are chosen before the lock, so a command that held it may have made them stale.
+Result<ScaleOutcome> resize(Operation& operation, const ScaleRequest& request,
+                            const std::set<HostName>& bad) {
   constexpr int kMostAttempts = 3;
-  const Timer timer(operation.runtime());
-  CCTL_CHECK(operation.inventory().service(request.service.str()));
-  connectForChange(operation, {request.service}, Need::kPlaced);
-  // The hosts are chosen before the lock, so a command that held it may have made them stale.
   for (int attempt = 1;; ++attempt) {
     CCTL_TRY(const Resizing resizing, resolveResizing(operation, request));
-    const auto resize = resizing.outcome.count > resizing.outcome.before ? grow : shrink;
-    Result<ScaleOutcome> outcome = resize(operation, request, resizing);
-    if (outcome) outcome->took = timer.elapsed();
+    Result<ScaleOutcome> outcome = resizing.outcome.count > resizing.outcome.before
+                                       ? grow(operation, request, resizing, bad)
+                                       : shrink(operation, request, resizing);
     if (outcome || attempt == kMostAttempts ||
         (outcome.error().code != Code::kStalePlan && outcome.error().code != Code::kConflict))
       return outcome;
   }
+}
+
+// Places the additions that have failed on other hosts. A failure that a later round makes up for
+// becomes a warning.
+void growElsewhere(Operation& operation, const ScaleRequest& request, ScaleOutcome& all) {
+  constexpr int kMostRounds = 3;
+  std::set<HostName> bad;
+  const auto may_go_on = [&] { return !all.error || all.error->code == Code::kRolledBack; };
+  for (int round = 2; round <= kMostRounds && all.isShort() && may_go_on(); ++round) {
+    const size_t known = bad.size();
+    for (const InstanceFailure& one : all.failures) bad.insert(one.host);
+    if (bad.size() == known) break;
+    const Result<ScaleOutcome> more = resize(operation, request, bad);
+    if (!more) {
+      operation.events.warning(request.service.str(), "no other host was tried: " + more.error().message);
+      break;
+    }
+    all.add(*more);
+    appendTo(all.added, more->added);
+    all.error = more->error;
+  }
+  if (!may_go_on()) return;
+  if (!all.added.empty())
+    all.error.reset();
+  else if (!all.error)
+    all.error = {Code::kRolledBack, all.failures.front().text()};
+  if (all.isShort()) return;
+  for (const InstanceFailure& one : std::exchange(all.failures, {}))
+    operation.events.warning(one.host.str(), fmt::format("was passed over, because {} failed there: {}", one.id, one.problem));
+  all.skipped.clear();
+}
+
+}  // namespace
+
+Result<ScaleOutcome> scale(Operation& operation, const ScaleRequest& request) {
+  const Timer timer(operation.runtime());
+  CCTL_CHECK(operation.inventory().service(request.service.str()));
+  connectForChange(operation, {request.service}, Need::kPlaced);
+  CCTL_TRY(ScaleOutcome outcome, resize(operation, request, {}));
+  if (outcome.isShort() && !outcome.failures.empty()) growElsewhere(operation, request, outcome);
+  outcome.took = timer.elapsed();
+  return outcome;
 }
 
 }  // namespace cctl::ops

@@ -20,9 +20,13 @@ struct ScaleOutcome : ChangeOutcome {
   Placement added{};
   Placement removed{};
   std::vector<InstanceId> held{};  // of those added: they stay stopped, like the others
+
+  // Whether fewer instances were added than the count asks for.
+  bool isShort() const { return before + std::ssize(added) < count; }
 };
 
-// An error means that nothing was changed. If a further instance fails, all are rolled back.
+// An error means that nothing was changed. Additions that become ready stay, and those that fail
+// are tried on other hosts, in at most three rounds.
 [[nodiscard]] Result<ScaleOutcome> scale(Operation& operation, const ScaleRequest& request);
 
 }  // namespace cctl::ops

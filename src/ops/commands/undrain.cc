@@ -29,7 +29,7 @@ void addReturning(const Snapshot& snapshot, const Placed& one, Returning& return
   const bool is_half_back =
       snapshot.endpointOf(index) == nullptr && status != nullptr &&
       (heldBy(*status) || is_ready || (status->state == S::kStarting && status->restarts == 0));
-  if (desired.held.contains(index) || is_half_back)
+  if (isStopped(desired, index) || is_half_back)
     returning.due.push_back(one);
   else if (!is_ready)
     returning.down.push_back(one);
@@ -122,7 +122,7 @@ Result<void> findMovesBack(Operation& operation, const UndrainRequest& request,
     if (!all.contains(service) || all.at(service).version.empty()) continue;
     if (request.keep_data && inventory.services.at(service).stateful) continue;
     ReturnRules rules;
-    for (const auto& [index, hold] : all.at(service).held) rules.staying.insert(index);
+    rules.staying.merge(stoppedIndexes(all.at(service)));
     for (const InstanceId& id : mark.moved)
       if (id.service == service) rules.returning.insert(id.index);
     const Manifest& manifest = inventory.services.at(service);

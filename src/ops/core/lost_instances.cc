@@ -2,13 +2,15 @@
 
 #include <algorithm>
 
+#include "ops/state/operator_state.h"
+
 namespace cctl::ops {
 
 Placement findLostInstances(const ServiceName& service, const Desired& desired,
                             const std::set<HostName>& down) {
   Placement lost = placementOf(service, desired);
   std::erase_if(lost, [&](const Placed& one) {
-    return !down.contains(one.host) || desired.held.contains(one.instance.index);
+    return !down.contains(one.host) || isStopped(desired, one.instance.index);
   });
   return lost;
 }

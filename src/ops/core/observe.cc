@@ -90,10 +90,14 @@ Result<Snapshot> observeService(Operation& operation, const ServiceName& service
       operation.fleet, hosts ? *hosts : hostsOf(placementOf(service, snapshot.desired)));
   auto reports = probeAll(operation, connected, service.str());
   for (const HostConnection* host : connected) {
-    if (Result<HostReport>& report = reports.at(host->name))
-      addHost(*host, std::move(report->instances), operation.runtime().wall(), snapshot);
-    else
+    Result<HostReport>& report = reports.at(host->name);
+    if (!report) {
       snapshot.failed.emplace(host->name, report.error());
+      continue;
+    }
+    addHost(*host, std::move(report->instances), operation.runtime().wall(), snapshot);
+    if (report->status.disk_total > 0)
+      snapshot.hosts.at(host->name).disk_free = report->status.disk_free;
   }
   return snapshot;
 }

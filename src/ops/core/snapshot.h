@@ -9,6 +9,7 @@
 #include "model/plan/observed.h"
 #include "ops/core/snapshot_details.h"
 #include "ops/state/open_change.h"
+#include "ops/state/operator_state.h"
 #include "protocol/instances.h"
 
 namespace cctl::ops {
@@ -17,6 +18,7 @@ struct HostState {
   std::string address;                              // to publish
   std::vector<protocol::InstanceStatus> instances;  // of this service
   WallTime now{};                                   // by its clock; a master does not know it
+  std::optional<uint64_t> disk_free{};              // bytes, for a user other than root
 };
 
 enum class LockStatus {

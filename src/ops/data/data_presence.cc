@@ -132,7 +132,7 @@ Result<void> checkNotShifted(const Operation& operation, const Planned& planned,
   const Intent& intent = planned.intent;
   const Desired& desired = planned.snapshot.desired;
   const bool is_stopped =
-      desired.held.contains(where.instance.index) && !intent.handovers.contains(where.instance);
+      isStopped(desired, where.instance.index) && !intent.handovers.contains(where.instance);
   const bool is_elsewhere =
       !place.from.starts_with(place.to + "/") && !place.to.starts_with(place.from + "/");
   const bool may_follow = intent.action != Action::kDeploy || intent.is_rollback ||

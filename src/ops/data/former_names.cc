@@ -56,7 +56,7 @@ Result<std::map<ServiceName, bool>> findFormerNames(Operation& operation, FileSu
     if (desired.placement.empty() || operation.inventory().services.contains(service)) continue;
     CCTL_TRY(const DataOwners owners, readDataOwners(operation.registers, service));
     // An import lacks what the former service writes afterwards.
-    if (!imported.empty() && (desired.held.size() == desired.placement.size() ||
+    if (!imported.empty() && (stoppedIndexes(desired).size() == desired.placement.size() ||
                               !takesPlaceOf(operation, fresh, service, desired) ||
                               !differsFromImport(operation, survey, placementOf(service, desired),
                                                  fresh.service, imported)))

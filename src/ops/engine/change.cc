@@ -46,6 +46,7 @@ Result<void> Change::lock(const ChangeRequest& request, const ServiceName& servi
                           const std::string& id) {
   ChangeRecord record = newRecord(operation_, request.action, id);
   record.to = request.to;
+  record.is_of_apply = request.is_of_apply;
   if (const auto versions = request.rollouts.find(service); versions != request.rollouts.end()) {
     record.from = versions->second.from;
     record.signed_by = versions->second.signed_by;

@@ -42,6 +42,7 @@ struct ChangeRequest {
   std::map<ServiceName, VersionChange> rollouts = {};
   std::vector<HostName> other_hosts = {};  // that its plans observe too
   std::string takes_over = {};             // see LockRequest
+  bool is_of_apply = false;                // see ChangeRecord
 };
 
 // For dry runs, which lock nothing: kLocked as Change::begin would say it now. A holder that could

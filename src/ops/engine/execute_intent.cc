@@ -12,21 +12,25 @@
 #include "ops/engine/executor.h"
 #include "ops/plan/degraded_warning.h"
 #include "ops/plan/ownership.h"
+#include "ops/plan/recovery_budget.h"
 #include "ops/plan/targets.h"
+#include "ops/plan/unfit_hosts.h"
 #include "ops/runs/deploy_hooks.h"
 #include "ops/runs/work_in_progress.h"
 #include "ops/secrets/value_keepers.h"
+#include "ops/serving_checks/full_hosts.h"
 #include "ops/serving_checks/replica_set.h"
 
 namespace cctl::ops {
 namespace {
 
 // Renders the config of new instances too, for the plan's diff. Nothing is known of an instance
-// whose own host is skipped, so it stays as it is everywhere.
+// whose own host is skipped or unfit, so it stays as it is everywhere.
 Result<void> compareWith(Operation& operation, const Intent& intent,
                          const EndpointsByService& endpoints, Snapshot& snapshot) {
   std::map<InstanceId, bool> is_reachable;
-  for (const Placed& one : intent.instances) is_reachable[one.instance] = !intent.skips(one.host);
+  for (const Placed& one : intent.instances) is_reachable[one.instance] = false;
+  for (const Placed& one : intent.reachable()) is_reachable[one.instance] = true;
   snapshot.compared = snapshot.generations();
   std::erase_if(snapshot.compared, [&](const ObservedInstance& one) {
     return is_reachable.contains(one.id) ? !is_reachable.at(one.id) : intent.isMove();
@@ -62,6 +66,13 @@ Result<void> compareInstances(Operation& operation, const Intent& intent,
               "{0}\n  {1} has ports in the inventory that it does not run with yet: 'clusterctl "
               "apply {1}' first",
               compared.error().message, coming.front());
+}
+
+// A full host usually has the earlier release, so no push has failed there. Stopping its instances
+// first would still lose them.
+void leaveOutFullHosts(Operation& operation, Planned& planned) {
+  const HostErrors full = findFullHosts(operation, planned.snapshot, hostsToChange(planned));
+  if (!full.empty() && hasOtherHost(planned.intent, planned.snapshot.desired, full)) leaveOut(full, planned);
 }
 
 bool mayStopMembers(const Intent& intent, const Snapshot& snapshot) {
@@ -230,6 +241,9 @@ Result<void> recordOutcome(const Execution& run, const Planned& part, const Desi
 
 PlanOutcome commit(const Execution& run, const Planned& part, PlanOutcome outcome) {
   noteEarlierRun(part, outcome);
+  if (!outcome.error)  // of a recovery, which goes on although an old generation has not returned
+    for (const Error& one : outcome.results.undo_errors)
+      run.operation.events.warning("", one.message);
   Result<void> recorded = part.intent.isRollout() ? keepValues(run, part, outcome) : Result<void>();
   if (!recorded &&
       !(outcome.went_through && stagesValues(part)))  // the working values are still right
@@ -252,6 +266,13 @@ Wave takeRemoval(Plan& plan) {
   Wave removal{"", {std::move(steps.back())}};
   steps.pop_back();
   return removal;
+}
+
+// Other instances that fail stay on their hosts, for the operator to inspect.
+void removeFailedAdditions(const Execution& run, Progress& progress) {
+  if (progress.lock_lost) return;
+  const Placement failed = std::exchange(progress.discarded_alone, {});
+  executeUndo(run, planOf({ForgetStep{currentGenerations(failed)}}), progress);
 }
 
 PlanOutcome notBegun() {
@@ -288,9 +309,10 @@ Result<Planned> planIntent(Operation& operation, Intent intent,
   }
   intent.allows_degraded = operation.allows_degraded;
   Plan plan = planChange(snapshot, intent);
-  for (const DisturbedWork& work : findDisturbedWork(snapshot.generations(), plan))
-    operation.warnOnce(work.where.instance.text(), disturbanceText(work, intent.manifest()));
   Planned planned{std::move(intent), std::move(snapshot), std::move(plan)};
+  if (planned.plan.is_recovery || planned.intent.skips_unfit) leaveOutFullHosts(operation, planned);
+  for (const DisturbedWork& work : findDisturbedWork(planned.snapshot.generations(), planned.plan))
+    operation.warnOnce(work.where.instance.text(), disturbanceText(work, planned.intent.manifest()));
   if (planned.intent.isRollout()) return planned;  // it has the rest among its checks
   CCTL_CHECK(checkMembersAllow(planned));
   if (const std::string text = degradedWarning(planned); !text.empty())
@@ -305,7 +327,7 @@ Result<std::vector<PlanOutcome>> executeAndCommit(Operation& operation, const Ch
   for (const Planned& part : parts) {
     const size_t index = runs.size();
     runs.emplace_back(operation, change.lease(part.intent.service()), part.intent.setting,
-                      part.intent.limits);
+                      limitsOfPart(parts, index));
     if (before_undo) runs.back().before_undo = std::bind_front(before_undo, index);
     const Result<void> marked = markBegun(runs.back(), part);
     if (marked) continue;
@@ -320,6 +342,7 @@ Result<std::vector<PlanOutcome>> executeAndCommit(Operation& operation, const Ch
     Plan plan = parts[i].plan;
     if (parts.size() > 1) removals[i] = takeRemoval(plan);
     Progress start;
+    start.results.late_failures = failuresOnUnfitHosts(parts[i]);
     for (const Planned& later : parts.subspan(i)) appendTo(start.to_start, renewedBy(later.plan));
     if (hasEndedEarly(begun.emplace_back(execute(runs[i], plan, std::move(start))))) break;
   }
@@ -332,6 +355,7 @@ Result<std::vector<PlanOutcome>> executeAndCommit(Operation& operation, const Ch
   for (size_t i = begun.size(); i-- > 0;) {
     if (!begun[i].error) begun[i].error = cause;
     undo(runs[i], begun[i]);
+    if (parts[i].intent.only_adds) removeFailedAdditions(runs[i], begun[i]);
   }
   std::vector<PlanOutcome> outcomes;
   for (size_t i = 0; i < parts.size(); ++i)

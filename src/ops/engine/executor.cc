@@ -6,6 +6,7 @@
 #include "model/core/node_set.h"
 #include "ops/engine/steps.h"
 #include "ops/ingress/answer_watch.h"
+#include "ops/plan/recovery_budget.h"
 #include "ops/plan/undo_order.h"
 #include "ops/serving/joint_turn.h"
 #include "ops/serving_checks/lapses.h"
@@ -30,7 +31,9 @@ Result<void> checkNotInterrupted(const Execution& run, const Progress& progress)
 Result<void> containFailures(const Execution& run, const std::vector<InstanceFailure>& failures,
                              Progress& progress) {
   CCTL_CHECK(checkNotInterrupted(run, progress));
-  const std::optional<Error> spent = spentBudget(progress, run.limits, run.manifest().upgrade);
+  const std::optional<Error> spent =
+      run.limits.recovery ? whyGivingUp(progress, *run.limits.recovery)
+                          : spentBudget(progress, run.limits, run.manifest().upgrade);
   if (spent && run.limits.roll_back) return fail(*spent);
   if (spent) progress.spent = spent;
   if (run.before_undo)
@@ -41,7 +44,7 @@ Result<void> containFailures(const Execution& run, const std::vector<InstanceFai
     if (run.limits.vetoable)
       run.operation.events.onEvent({OpEventKind::kFailure,
                                     one.id.text(),
-                                    fmt::format("left out on {}: {}", one.host, one.problem),
+                                    fmt::format("failed on {}: {}", one.host, one.problem),
                                     {}});
   }
   executeUndo(run, planUndoAlone(progress, reachable), progress);
@@ -82,9 +85,14 @@ bool isCoveredByNext(const Wave& wave, size_t index, const Progress& progress) {
          checkBefore(wave.steps[index + 1], progress).items == observe->items;
 }
 
+bool isCoveredByStart(const Wave& wave, size_t index) {
+  const auto* start = index == 0 ? nullptr : std::get_if<StartStep>(&wave.steps[index - 1]);
+  return start != nullptr && start->publishes;
+}
+
 Result<void> executeStep(const Execution& run, const Wave& wave, size_t index, Progress& progress) {
   const Step& planned = wave.steps[index];
-  if (isEmpty(without(planned, progress.failed()))) return {};
+  if (isEmpty(without(planned, progress.failed())) || isCoveredByStart(wave, index)) return {};
   run.operation.reached(stepName(planned));
   CCTL_CHECK(checkNotInterrupted(run, progress));
   if (run.lease != nullptr && !run.lease->regain()) return fail(run.lease->lost());
@@ -182,10 +190,11 @@ Result<void> executeWhenSpared(const Execution& run, const Wave& wave, AnswerWat
     CCTL_CHECK(containSetbacks(run, progress, false));
     if (!end) end.emplace(runtime, run.manifest().health.start_timeout);
     if (!shortfall->may_end || end->passed() || !run.limits.vetoable) {
-      progress.spent = Error{run.limits.vetoable ? Code::kPartial : Code::kFailed,
-                             shortfall->text +
-                                 "; repeat the command once more instances serve, "
-                                 "or add --allow-degraded"};
+      const std::string why =
+          shortfall->text + "; repeat the command once more instances serve, or add --allow-degraded";
+      if (run.limits.recovery && !servesAnywhere(progress, *run.limits.recovery))
+        return fail(Code::kFailed, "{}", why);
+      progress.spent = Error{run.limits.vetoable ? Code::kPartial : Code::kFailed, why};
       break;
     }
     if (std::exchange(reported, shortfall->text) != shortfall->text)
@@ -277,7 +286,9 @@ void undoWhileServing(const Execution& run, const Plan& plan, Progress& progress
   for (const InstanceId& id : progress.failed()) peers->serving.erase(id);
   for (const Wave& wave : undoBrokenFirst(plan, peers->serving).waves) {
     std::vector<InstanceId> leaving = takenDownByUndo(wave, progress);
-    std::erase_if(leaving, [&](const InstanceId& id) { return !peers->serving.contains(id); });
+    std::erase_if(leaving, [&](const InstanceId& id) {
+      return !peers->serving.contains(id) || progress.results.repaired.contains(id);
+    });
     const auto ask = [&, keeps = keptByUndo(wave, progress)] {
       return askPeers(run, leaving, keeps, progress).value_or(std::nullopt);
     };
@@ -292,6 +303,22 @@ void undoWhileServing(const Execution& run, const Plan& plan, Progress& progress
     progress.results.undo_errors.push_back(
         {Code::kPartial, fmt::format("{} stays at {}: {}", foldNames(leaving), run.setting.version,
                                      shortfall->text)});
+  }
+}
+
+// Undoing these would take away what clients have gained. A move is undone all the same, because
+// its new place is not recorded.
+void keepRepaired(const Execution& run, Progress& progress) {
+  const std::set<InstanceId> repaired = findRepaired(progress);
+  if (repaired.empty() || !run.limits.budgeted) return;
+  const auto peers = observePeers(run, progress);
+  if (!peers) return;  // without a quorum, the undo withdraws nothing
+  for (const Replica& one : replicasOf(peers->snapshot)) {
+    if (!repaired.contains(one.id()) || !one.serves()) continue;
+    const Running& started = progress.results.started.at(one.id());
+    if (started.host != one.endpoint->host || started.generation != one.status->generation) continue;
+    progress.results.pinned.insert(one.id());
+    progress.results.repaired.insert(one.id());
   }
 }
 
@@ -335,10 +362,12 @@ void undo(const Execution& run, Progress& progress) {
   }
   const bool interrupted = progress.error->code == Code::kCancelled;
   if (!interrupted && run.before_undo) run.before_undo(progress, *progress.error);
-  run.operation.events.phase(interrupted ? "interrupted: rolling back the step in progress"
-                             : undoesEverything(progress, run.limits)
-                                 ? "rolling back all changes"
-                                 : "rolling back the step in progress");
+  keepRepaired(run, progress);
+  const std::set<InstanceId>& repaired = progress.results.repaired;
+  run.operation.events.phase(fmt::format(
+      "{}rolling back {}{}", interrupted ? "interrupted: " : "",
+      undoesEverything(progress, run.limits) ? "all changes" : "the step in progress",
+      repaired.empty() ? "" : ", except for " + foldNames(repaired)));
   const Plan plan = planUndo(progress, undoFrom(progress, run.limits));
   if (run.manifest().isReplicaSet()) return undoInTurns(run, plan, progress);
   const auto needs_peers = [&](const Wave& wave) { return keptByUndo(wave, progress) > 0; };

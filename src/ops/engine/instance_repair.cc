@@ -13,6 +13,8 @@
 #include "ops/rendering/deployed.h"
 #include "ops/rendering/render_context.h"
 #include "ops/secrets/value_keepers.h"
+#include "ops/serving/availability.h"
+#include "ops/serving_checks/full_hosts.h"
 #include "ops/state/secret_record.h"
 #include "protocol/staging.h"
 
@@ -61,6 +63,10 @@ Result<PlanOutcome> renew(Operation& operation, Lease& lease, const Desired& des
   CCTL_TRY(intent.setting, withDeployedContext(operation, setting, intent.instances));
   CCTL_TRY(const Planned planned, planIntent(operation, intent));
   CCTL_CHECK(requireData(effects, planned));
+  // An outdated instance that serves must not stop where its successor cannot start.
+  if (findDeepestDip(planned.plan, findServing(planned.snapshot)))
+    if (const HostErrors full = findFullHosts(operation, planned.snapshot, intent.hosts); !full.empty())
+      return fail(full.begin()->second);
   PlanOutcome outcome =
       executeOrUndo({operation, lease, intent.setting, intent.limits}, planned.plan);
   if (outcome.error) return outcome;
@@ -180,7 +186,7 @@ Result<PlanOutcome> startRenewed(Operation& operation, Lease& lease, const Desir
     for (const Placed& one : intent.instances)
       if (outcome.results.started.contains(one.instance) && !outcome.failedAt(one))
         started.insert(one.instance.index);
-      else if (desired.held.contains(one.instance.index))
+      else if (isStopped(desired, one.instance.index))
         hold.items.push_back(one);
     Progress progress;
     executeUndo({operation, lease, plainSetting(operation, service), bestEffort()}, planOf({hold}),

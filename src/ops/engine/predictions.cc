@@ -9,27 +9,6 @@
 namespace cctl::ops {
 namespace {
 
-// How often the rendering of each placed instance changes if `of` has these endpoints in turn.
-Result<std::vector<Result<size_t>>> countChanges(Operation& operation, const Manifest& manifest,
-                                                 const Placement& placement, const ServiceName& of,
-                                                 const EndpointStages& stages) {
-  CCTL_TRY(const EndpointsByService now, endpointsFor(operation.registers, manifest));
-  return forEachOf<size_t>(operation.fleet, placement, [&](const Placed& one) -> Result<size_t> {
-    Result<protocol::GenerationSpec> spec = generationOn(operation, one, 0);
-    if (!spec && spec.error().code == Code::kNotFound) return 0;
-    if (!spec) return fail(spec.error());
-    EndpointsByService endpoints = now;
-    size_t count = 0;
-    for (const std::vector<Endpoint>& stage : stages) {
-      endpoints[of] = stage;
-      CCTL_TRY(auto next, renderAgain(operation, manifest, one.host, *spec, endpoints));
-      if (!seesTheSame(next, *spec)) ++count;
-      *spec = std::move(next);
-    }
-    return count;
-  });
-}
-
 // The graph of dependencies has no cycles.
 Result<void> predictFor(Operation& operation, const ServiceName& service,
                         const EndpointStages& stages, std::vector<DependantChange>& all,

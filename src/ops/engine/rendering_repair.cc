@@ -82,7 +82,7 @@ void followBatch(const Execution& run, const Snapshot& snapshot, FollowProgress&
     });
   const auto batch =
       takeBatch(progress.pending, snapshot.desired, batchSize(snapshot, run.manifest(), action));
-  Result<void> done = why == Why::kRestored ? Result<void>()
+  Result<void> done = why == Why::kRestored || run.operation.allows_degraded ? Result<void>()
                                             : checkOthersServe(snapshot, run.manifest(), action,
                                                                batch, progress.down);
   if (done) done = runBatch(run, snapshot, action, batch, progress);

@@ -156,7 +156,7 @@ Result<std::vector<Endpoint>> endpointsToKeep(const Execution& run, const Plan& 
         std::ranges::any_of(progress.published, [&](const Endpoint& entry) {
           return entry.instance == one.id && entry.host == one.host &&
                  entry.version == one.version &&
-                 (entry.state == EndpointState::kDraining ||
+                 (isDrained(entry) ||
                   (entry.state == EndpointState::kUnhealthy && one.is_impaired));
         });
     if (stays_withdrawn) continue;

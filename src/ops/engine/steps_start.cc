@@ -2,10 +2,13 @@
 #include <algorithm>
 #include <csignal>
 
+#include "base/append.h"
 #include "ops/core/observe.h"
 #include "ops/data/data_presence.h"
 #include "ops/engine/steps.h"
+#include "ops/engine/steps_early_publish.h"
 #include "ops/ingress/trial_visits.h"
+#include "ops/placement/host_sizes.h"
 #include "ops/ports/port_watch.h"
 #include "ops/ports/reachability.h"
 #include "ops/rendering/container_assets.h"
@@ -107,6 +110,27 @@ Attempt startOnFreePorts(const Execution& run, const Placed& where,
   return attempt;
 }
 
+// The items of one lane start in turn. A repair gives a host twice its usual number of starts at
+// once, because the instances have no clients yet. A start that hangs delays only its own lane.
+std::vector<std::vector<size_t>> lanesOf(Operation& operation, const StartStep& step) {
+  constexpr size_t kFactor = 2;
+  std::map<HostName, size_t> starts;
+  for (const Placed& one : step.items) ++starts[one.host];
+  std::erase_if(starts, [&](const auto& one) { return !step.is_repair || one.second <= kFactor; });
+  const StartBounds bounds = starts.empty() ? StartBounds() : findStartBounds(operation, starts, 0);
+  std::vector<std::vector<size_t>> lanes;
+  std::map<HostName, std::vector<size_t>> lanes_of_host;
+  for (size_t i = 0; i < step.items.size(); ++i) {
+    const HostName& host = step.items[i].host;
+    std::vector<size_t>& own = lanes_of_host[host];
+    const size_t most = starts.contains(host) ? kFactor * bounds.of(host) : SIZE_MAX;
+    own.push_back(own.size() < most ? lanes.size() : own[own.size() - most]);
+    if (own.back() == lanes.size()) lanes.emplace_back();
+    lanes[own.back()].push_back(i);
+  }
+  return lanes;
+}
+
 void warnOfLimits(const Execution& run,
                   const std::map<std::string, std::set<HostName>>& hosts_by_limit) {
   for (const auto& [limit, hosts] : hosts_by_limit)
@@ -158,9 +182,9 @@ Result<void> startOld(const Execution& run, const OldGeneration& old, const Prog
   if (old.ready && !ready)
     return fail(Code::kPartial, "{} on {}: the old generation {} is not ready again: {}", old.id,
                 old.host, old.generation, reply.problem);
-  run.operation.events.step(old.id.text(),
-                            fmt::format("old generation {} {} on {}", old.generation,
-                                        ready ? "runs again" : "is tried again", old.host));
+  run.operation.events.step(
+      old.id.text(), fmt::format("old generation {} runs again on {}{}", old.generation, old.host,
+                                 ready ? "" : ", but is not ready"));
   return {};
 }
 
@@ -202,40 +226,45 @@ Result<void> observeBefore(const Execution& run, const Plan& plan, Progress& pro
 StepResult perform(const Execution& run, const StartStep& step, const Progress& progress) {
   const auto endpoints = endpointsFor(run.operation.registers, run.manifest());
   if (!endpoints) return {.error = endpoints.error()};
-  std::vector<Attempt> attempts =
-      attemptEach(run, step.items, run.operation.fleet.forks(), [&](const Placed& one) {
-        return startOnFreePorts(run, one, *endpoints, step.in_handover, progress);
-      });
+  const std::vector<std::vector<size_t>> lanes = lanesOf(run.operation, step);
+  std::vector<Attempt> attempts(step.items.size());
+  std::optional<EarlyPublisher> publisher;
+  const auto start_all = [&] {
+    run.operation.runtime().forEach(lanes.size(), run.operation.fleet.forks(), [&](size_t lane) {
+      for (const size_t i : lanes[lane]) {
+        attempts[i] = startOnFreePorts(run, step.items[i], *endpoints, step.in_handover, progress);
+        if (publisher && !attempts[i].failure)
+          publisher->add(step.items[i].instance, *attempts[i].running);
+      }
+    });
+    if (publisher) publisher->close();
+  };
+  if (step.publishes) {
+    publisher.emplace(run, progress);
+    runTogether(run.operation, {start_all, [&] { publisher->publishAll(); }});
+  } else {
+    start_all();
+  }
   StepResult result;
   std::map<std::string, std::set<HostName>> hosts_by_limit;
-  std::vector<Endpoint> fresh;
+  std::map<InstanceId, Running> ready;
+  const bool uses_data = run.manifest().stateful && !step.in_handover;
+  Placement with_data;
   for (size_t i = 0; i < attempts.size(); ++i) {
     const auto& [id, host] = step.items[i];
     for (const std::string& limit : attempts[i].not_limited) hosts_by_limit[limit].insert(host);
-    if (const auto connection = run.operation.fleet.await(host); connection && !attempts[i].failure)
-      fresh.push_back(readyEndpoint({id, host}, (*connection)->published_address,
-                                    run.setting.version, attempts[i].running->ports));
-    if (attempts[i].failure && attempts[i].running && attempts[i].running->before == 0 &&
-        run.manifest().stateful && !step.in_handover)
+    if (!attempts[i].failure) ready[id] = *attempts[i].running;
+    if (!attempts[i].failure && uses_data) with_data.push_back(step.items[i]);
+    if (attempts[i].failure && attempts[i].running && attempts[i].running->before == 0 && uses_data)
       warnOfHalfFilledData(run.operation, step.items[i]);
     addAttempt(id, std::move(attempts[i]), result.results);
   }
   warnOfLimits(run, hosts_by_limit);
-  if (run.manifest().stateful && !step.in_handover) {
-    Placement ready;
-    for (const Endpoint& one : fresh) ready.push_back({one.instance, one.host});
-    result.error = errorOf(recordDataUse(run.operation.registers, ready));
-  }
-  if (result.error || run.operation.isCancelled()) return result;
-  auto problems = checkReachable(run.operation, run.manifest(), fresh, progress.answering_ports);
-  // The proxies are known to reach the addresses that serve already.
-  std::erase_if(fresh, [&](const Endpoint& one) {
-    return std::ranges::count(progress.published, one.address, &Endpoint::address) > 0;
-  });
-  if (problems.empty() && run.limits.vetoable)
-    problems = checkReachableFromProxies(run.operation, run.manifest(), fresh);
-  for (const auto& [where, problem] : problems)
-    result.results.failures.push_back({where.instance, where.host, problem});
+  if (uses_data) result.error = errorOf(recordDataUse(run.operation.registers, with_data));
+  if (publisher)
+    publisher->finish(result);
+  else if (!result.error && !run.operation.isCancelled())
+    appendTo(result.results.failures, findUnreachable(run, progress, ready));
   return result;
 }
 

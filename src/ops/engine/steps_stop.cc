@@ -60,7 +60,7 @@ StepResult perform(const Execution& run, const MarkStep& step, const Progress& /
 }
 
 // A generation on a lost host is an orphan, which is removed when the host returns.
-StepResult perform(const Execution& run, const StopStep& step, const Progress& /*progress*/) {
+StepResult perform(const Execution& run, const StopStep& step, const Progress& progress) {
   if (!awaitJobRuns(run, step.items).empty() && run.operation.isCancelled())
     return {.error = Error{Code::kCancelled, "interrupted"}};
   const auto replies = forEachOf<protocol::StopReply>(
@@ -78,10 +78,15 @@ StepResult perform(const Execution& run, const StopStep& step, const Progress& /
   for (size_t i = 0; i < replies.size(); ++i) {
     const OldGeneration& old = step.items[i];
     if (replies[i] && replies[i]->ended_run) reportEndedRun(run, old.place(), result.results);
-    if (!replies[i] && replies[i].error().code == Code::kUnreachable)
-      result.results.failures.push_back(failureOf(old.id, old.host, replies[i].error()));
-    else if (!replies[i])
+    if (replies[i]) continue;
+    InstanceFailure failure = failureOf(old.id, old.host, replies[i].error());
+    if (!failure.unreachable && !run.limits.recovery) {
       errors.emplace_back(fail(replies[i].error()));
+      continue;
+    }
+    // A successor that serves already is worth more than the end of its predecessor.
+    failure.is_renewed = !failure.unreachable && progress.results.started.contains(old.id);
+    (failure.is_renewed ? result.results.late_failures : result.results.failures).push_back(failure);
   }
   if (const std::optional<Error> error = joinErrors(errors)) return {.error = error};
   return result;

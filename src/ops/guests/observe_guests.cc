@@ -75,7 +75,7 @@ Result<void> checkGuestsFit(Operation& caller, const Placed& owner,
     const Desired& desired = all.at(guest);
     Placement arriving;
     for (const Placed& one : placementOf(guest, desired))
-      if (one.host != owner.host && !desired.held.contains(one.instance.index))
+      if (one.host != owner.host && !isStopped(desired, one.instance.index))
         arriving.push_back({one.instance, owner.host});
     if (arriving.empty() || except.contains(guest) || desired.spec_digest.empty() ||
         !operation.inventory().hasService(guest))

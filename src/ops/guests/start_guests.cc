@@ -7,6 +7,7 @@
 #include "ops/engine/reconcile.h"
 #include "ops/guests/guests.h"
 #include "ops/state/open_change.h"
+#include "ops/state/operator_state.h"
 
 namespace cctl::ops {
 namespace {
@@ -55,7 +56,7 @@ Result<void> awaitGuest(Operation& operation, const ServiceName& guest, const De
     }
     for (const auto& [index, host] : desired.placement) {
       const protocol::InstanceStatus* status = findGeneration(report.instances, index);
-      if (desired.held.contains(index)) continue;
+      if (isStopped(desired, index)) continue;
       if (status == nullptr) return fail(Code::kFailed, "it is missing on {}", home);
       if (status->waits) return fail(Code::kFailed, "it still waits on {}", home);
       if (status->wanted && status->state != protocol::InstanceState::kReady)
@@ -91,8 +92,8 @@ Result<void> startGuests(Operation& caller, const ServiceName& owner,
       return awaitGuest(operation, guest, desired, *home);
     };
     // A stopped owner has not taken its new data, or its new host, into use yet.
-    if (all->at(owner).held.contains(0)) {
-      if (desired.held.empty() && (dataHostOf(desired) != home || !start()))
+    if (isStopped(all->at(owner), 0)) {
+      if (stoppedIndexes(desired).empty() && (dataHostOf(desired) != home || !start()))
         operation.warnOnce(
             guest.str(),
             fmt::format("may wait for 'clusterctl start {}' and 'clusterctl sync'", owner));

@@ -10,6 +10,7 @@
 #include "ops/ingress/passing_routes.h"
 #include "ops/ingress/route_texts.h"
 #include "ops/secrets/secret_values.h"
+#include "ops/state/operator_state.h"
 #include "ops/state/read_sets.h"
 #include "registry/register_snapshot.h"
 
@@ -67,7 +68,7 @@ std::vector<std::string> stoppedServices(const AllDesired& all, const IngressRec
   for (const auto& one : all)
     if (std::ranges::count(record.routes, one.first.str(), &HttpRoute::service) > 0 &&
         std::ranges::all_of(one.second.placement, [&](const auto& placed) {
-          return one.second.held.contains(placed.first);
+          return isStopped(one.second, placed.first);
         }))
       stopped.push_back(one.first.str());
   return stopped;

@@ -2,6 +2,7 @@
 
 #include "ops/core/probe.h"
 #include "ops/data/storage_warnings.h"
+#include "ops/state/operator_state.h"
 #include "protocol/diagnostics.h"
 
 namespace cctl::ops {
@@ -31,7 +32,7 @@ std::set<HostName> findUnlistedHosts(Operation& operation, const Planned& planne
   const auto& [intent, snapshot, plan] = planned;
   std::set<HostName> hosts;
   for (const auto& [id, host] : placementOf(intent.service(), snapshot.desired)) {
-    if (operation.inventory().hosts.contains(host) || snapshot.desired.held.contains(id.index))
+    if (operation.inventory().hosts.contains(host) || isStopped(snapshot.desired, id.index))
       continue;
     const Endpoint* endpoint = snapshot.endpointOf(id.index);
     // A job has no address to try.

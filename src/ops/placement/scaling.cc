@@ -2,39 +2,36 @@
 
 #include <algorithm>
 
+#include "base/text.h"
 #include "model/config/limits.h"
 #include "model/core/node_set.h"
 #include "model/render/render.h"
 #include "ops/advice/remedies.h"
-#include "ops/plan/ownership.h"
-#include "ops/serving/availability.h"
 #include "ops/serving/serving.h"
 
 namespace cctl::ops {
 namespace {
 
-Result<void> checkNoLinkNames(const Placement& surplus, const ServiceMap& clients) {
-  for (const auto& [client, manifest] : clients)
+// Why each index must stay. An entry of `vars_for` beyond the manifest's count is for instances that
+// only a scale adds.
+std::map<int, std::string> findNamedIndexes(const SurplusRules& rules) {
+  std::map<int, std::string> named;
+  for (const SelectedVars& entry : rules.manifest.vars_for)
+    for (const int index : entry.instances)
+      if (index < rules.manifest.place.count.value_or(0))
+        named[index] = "which `vars_for` names; change and apply that first";
+  for (const auto& [client, manifest] : rules.clients)
     for (const ServiceLink& link : manifest.links)
-      if (const InstanceId id{link.target, link.instance.value_or(-1)};
-          std::ranges::count(surplus, id, &Placed::instance) > 0)
-        return fail(Code::kRefused,
-                    "{}: nothing was changed: this would remove {}, to which {} links; change and "
-                    "apply that link first",
-                    link.target, id, client);
-  return {};
+      if (link.target == rules.manifest.service && link.instance)
+        named[*link.instance] = fmt::format("to which {} links; change and apply that link first", client);
+  return named;
 }
 
-Result<void> checkEnoughRemain(const Snapshot& snapshot, const Placement& surplus, size_t least) {
-  Dip dip{instancesOf(surplus), findServing(snapshot)};
-  const size_t serving = dip.left.size();
-  for (const InstanceId& id : dip.stopped) dip.left.erase(id);
-  if (dip.left.size() == serving || dip.left.size() >= least) return {};
-  return fail(Code::kRefused,
-              "{}: nothing was changed: removing {} would leave {} serving{}; --allow-degraded "
-              "accepts that",
-              snapshot.service, foldNames(dip.stopped), servingText(dip),
-              missingPeersText(snapshot, dip));
+// Somebody may be examining a drained instance.
+int uselessnessOf(const Standing& standing) {
+  if (standing.obstacle >= Obstacle::kHostSilent) return 3;
+  if (standing.isDrained()) return 1;
+  return standing.serves() ? 0 : 2;
 }
 
 }  // namespace
@@ -65,53 +62,29 @@ std::string whyNotScalable(const Inventory& inventory, const Manifest& manifest,
   return problems.empty() ? "" : problems.sorted().front().message;
 }
 
-bool isWhollyStopped(const Desired& desired) {
-  return !desired.placement.empty() && std::ranges::all_of(desired.placement, [&](const auto& one) {
-    return desired.held.contains(one.first);
-  });
-}
-
-Result<Placement> chooseSurplus(const Snapshot& snapshot, size_t count, size_t least,
-                                const ServiceMap& clients) {
+Result<Placement> chooseSurplus(const Snapshot& snapshot, const SurplusRules& rules) {
   Placement surplus = placementOf(snapshot.service, snapshot.desired);
-  const size_t excess = surplus.size() - count;
+  const std::map<int, std::string> named = findNamedIndexes(rules);
   const OpenChange open = openChangeOf(snapshot.desired);
-  std::erase_if(surplus, [&](const Placed& one) { return open.isCanary(one.instance.index); });
-  if (surplus.size() < excess)
-    return fail(
-        Code::kRefused, "{}: nothing was changed: {}", snapshot.service,
-        withRemedies("this would remove a waiting canary", forOpenChange(factsOf(snapshot))));
-  const std::set<InstanceId> serving = findServing(snapshot);
-  // Somebody may be examining a drained instance.
   std::ranges::stable_sort(surplus, {}, [&](const Placed& one) {
-    return std::pair(
-        !snapshot.hosts.contains(one.host),
-        !serving.contains(one.instance) && !isDrained(snapshot.published, one.instance.index));
+    const int index = one.instance.index;
+    return std::tuple(!named.contains(index), !open.isCanary(index), rules.must_leave.contains(index),
+                      uselessnessOf(standingOf(snapshot, one)), rules.preferred.contains(index));
   });
-  surplus.erase(surplus.begin(), surplus.end() - static_cast<std::ptrdiff_t>(excess));
+  surplus.erase(surplus.begin(),
+                surplus.begin() + static_cast<std::ptrdiff_t>(std::min(rules.count, surplus.size())));
   std::ranges::sort(surplus);
-  CCTL_CHECK(checkNoLinkNames(surplus, clients));
-  CCTL_CHECK(checkEnoughRemain(snapshot, surplus, least));
+  for (const auto& [id, host] : surplus)
+    if (named.contains(id.index))
+      return fail(Code::kRefused, "{}: nothing was changed: this would remove {}, {}", id.service, id,
+                  named.at(id.index));
   return surplus;
 }
 
-Placement withoutSurplusOn(const std::set<HostName>& down, Placement placed, size_t count) {
-  for (auto one = placed.end(); one != placed.begin() && placed.size() > count;)
-    if (down.contains((--one)->host)) one = placed.erase(one);
-  return placed;
-}
-
-Result<void> checkAnyStaysUp(const ServiceName& service, const Desired& before,
-                             const Placement& after, const std::set<HostName>& down) {
-  const auto is_down = [&](const Placed& one) { return down.contains(one.host); };
-  if (after.empty() || !std::ranges::all_of(after, is_down)) return {};
-  for (const Placed& dropped : instancesNotIn(placementOf(service, before), after))
-    if (!is_down(dropped) && !before.held.contains(dropped.instance.index))
-      return fail(Code::kUnreachable,
-                  "{}: nothing was changed: this would remove {}, and leave only instances on {}, "
-                  "which cannot be reached; bring that back first",
-                  service, dropped.instance, fmt::join(hostsOf(after), ", "));
-  return {};
+std::string crowdingAfter(const Placement& before, const Placement& after) {
+  const std::vector<HostName> used = hostsOf(after);
+  if (used.size() == after.size() || used.size() == hostsOf(before).size()) return "";
+  return fmt::format("its {} will run on only {}", counted(after.size(), "instance"), foldNames(used));
 }
 
 }  // namespace cctl::ops

@@ -17,19 +17,19 @@ std::optional<int> scaledCount(const Desired& desired, const Manifest& manifest)
 // Why the service cannot run `count` instances without an edit of its manifest; empty if it can.
 std::string whyNotScalable(const Inventory& inventory, const Manifest& manifest, int count);
 
-// Whether it has instances, and all of them are stopped.
-bool isWhollyStopped(const Desired& desired);
+struct SurplusRules {
+  const Manifest& manifest;
+  size_t count = 0;           // of the instances that remain
+  const ServiceMap& clients;  // an instance that one of their links names stays
+  std::set<int> must_leave{};  // their hosts are no longer in the `place`
+  std::set<int> preferred{};   // go first among equals; otherwise the highest do
+};
+// The one choice of the instances that a lower count removes: those whose host has not answered,
+// then stopped or broken ones, then drained ones, and last those that serve. A waiting canary comes
+// after all others. An index that `vars_for` or a link names never goes; kRefused if it had to.
+[[nodiscard]] Result<Placement> chooseSurplus(const Snapshot& snapshot, const SurplusRules& rules);
 
-// The instances that `scale` removes so that `count` remain: those whose host has not answered,
-// then broken or stopped ones, and then the highest. A waiting canary stays. kRefused if fewer
-// would serve than `least`, or if a link of one of `clients` names one of them.
-[[nodiscard]] Result<Placement> chooseSurplus(const Snapshot& snapshot, size_t count, size_t least,
-                                              const ServiceMap& clients);
-
-// `placed` without as many instances on `down` hosts as exceed `count`, the highest first.
-Placement withoutSurplusOn(const std::set<HostName>& down, Placement placed, size_t count);
-// kUnreachable if `after` drops an instance that is up, and keeps only those on `down` hosts.
-[[nodiscard]] Result<void> checkAnyStaysUp(const ServiceName& service, const Desired& before,
-                                           const Placement& after, const std::set<HostName>& down);
+// A warning if some host is left with several instances while another loses its last; else empty.
+std::string crowdingAfter(const Placement& before, const Placement& after);
 
 }  // namespace cctl::ops

@@ -42,7 +42,7 @@ std::string degradedWarning(const Planned& planned) {
     if (dip->left.contains(id))
       ++left;
     else if (std::ranges::count(dip->stopped, id) == 0)
-      is_degraded |= !snapshot.desired.held.contains(id.index) || stops_all_others;
+      is_degraded |= !isStopped(snapshot.desired, id.index) || stops_all_others;
   const int least = intent.manifest().upgrade.min_serving;
   const bool is_below_minimum = std::cmp_less(dip->left.size(), least);
   const bool loses_majority = (intent.stateful || intent.manifest().stateful) &&

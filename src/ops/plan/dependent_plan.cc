@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "ops/advice/remedies.h"
+#include "ops/serving/availability.h"
 #include "ops/serving/serving.h"
 
 namespace cctl::ops {
@@ -11,12 +12,6 @@ namespace {
 // A lapse counts too, because the outdated endpoints may be its cause.
 size_t countWithClients(const Snapshot& snapshot, const std::vector<InstanceId>& except = {}) {
   return countServing(snapshot, except, Serving::kLapsed);
-}
-
-// At least one instance is always left alone.
-size_t leastLeftAlone(const Manifest& manifest, OnChange action) {
-  return static_cast<size_t>(
-      action == OnChange::kRestart ? std::max(1, manifest.upgrade.min_serving) : 1);
 }
 
 }  // namespace
@@ -62,7 +57,7 @@ Placement followersOf(const Snapshot& snapshot, const std::set<int>& returning) 
 bool staysStopped(const Snapshot& snapshot, const Placed& placed) {
   const protocol::InstanceStatus* status = snapshot.current(placed.host, placed.instance.index);
   if (status != nullptr && status->waits) return true;
-  return snapshot.desired.held.contains(placed.instance.index) &&
+  return isStopped(snapshot.desired, placed.instance.index) &&
          (status == nullptr || !isStartedByHand(*status));
 }
 
@@ -72,7 +67,7 @@ size_t batchSize(const Snapshot& snapshot, const Manifest& manifest, OnChange ac
       static_cast<size_t>(std::max(1, manifest.upgrade.batch.of(static_cast<int>(placed))));
   if (action == OnChange::kNone) return wanted;
   const size_t all = action == OnChange::kRestart ? countWithClients(snapshot) : placed;
-  const size_t least = leastLeftAlone(manifest, action);
+  const size_t least = action == OnChange::kRestart ? leastServing(manifest, true) : 1;
   return std::min(wanted, std::max(all, least + 1) - least);
 }
 
@@ -98,20 +93,22 @@ Result<void> checkOthersServe(const Snapshot& snapshot, const Manifest& manifest
         down.insert(one.instance);
     for (const InstanceId& id : ids) down.erase(id);
   }
-  const auto serves = [&](const StaleInstance& one) {
-    return one.ready && !isDrained(snapshot.published, one.id.index);
-  };
-  if (down.empty() || std::ranges::none_of(batch, serves) ||
-      std::ranges::any_of(batch, &StaleInstance::is_lost))
-    return {};
-  const size_t others = countWithClients(snapshot, ids);
-  if (others >= leastLeftAlone(manifest, action)) return {};
-  for (const InstanceId& id : findServing(snapshot, Serving::kLapsed))
-    if (others > 0) down.erase(id);
-  if (down.empty()) return {};
+  if (std::ranges::any_of(batch, &StaleInstance::is_lost)) return {};
+  Dip dip{{}, findServing(snapshot, Serving::kLapsed), "for `on_change`, restarting"};
+  for (const StaleInstance& one : batch) {
+    dip.left.erase(one.id);
+    if (one.ready && !isDrained(snapshot.published, one.id.index)) dip.stopped.push_back(one.id);
+  }
+  const size_t keeps = action == OnChange::kRestart ? leastServing(manifest, !down.empty())
+                                                    : std::min<size_t>(down.size(), 1);
+  const std::optional<Shortfall> shortfall = findShortfall(snapshot, manifest, dip, keeps);
+  if (!shortfall) return {};
+  std::erase_if(down, [&](const InstanceId& id) { return dip.left.contains(id); });
+  if (down.empty())
+    return fail(Code::kFailed, "{}; {}", shortfall->text, adviceOnShortfall(snapshot.service));
   return fail(
       Code::kFailed, "{} does not start, and {} is {}, so it is left as it is; {}", foldNames(down),
-      foldNames(ids), others == 0 ? "the last that serves" : "needed for upgrade.min_serving",
+      foldNames(ids), dip.left.empty() ? "the last that serves" : "needed for upgrade.min_serving",
       remediesText({commandStep("Try again once that is fixed", "restart " + foldNames(down)),
                     commandStep("Go on without it", "stop " + foldNames(down))}));
 }

@@ -136,6 +136,16 @@ const std::string& firstPlaceOf(const Intent& intent, const Placed& one) {
   return (handover == intent.handovers.end() ? one.host : handover->second.from).str();
 }
 
+// The recorded count is that of the instances that remain.
+void dropFailedAdditions(const Intent& intent, const PlanOutcome& outcome, Desired& desired) {
+  for (const Placed& one : intent.instances)
+    if (outcome.failedAt(one)) removePlace(one.instance.index, desired);
+  const int count = static_cast<int>(desired.placement.size());
+  const int base = intent.manifest().place.count.value_or(count);
+  desired.scale =
+      count == base ? std::nullopt : std::optional(Scale{count, base, intent.change.by});
+}
+
 void commitPlaces(const Intent& intent, const PlanOutcome& outcome, Desired& desired) {
   std::set<int> placed;
   for (const Placed& one : intent.instances) {
@@ -149,6 +159,7 @@ void commitPlaces(const Intent& intent, const PlanOutcome& outcome, Desired& des
   }
   for (const int index : intent.released) desired.held.erase(index);
   recordCount(intent, desired);
+  if (intent.only_adds) dropFailedAdditions(intent, outcome, desired);
   if (intent.isMove()) return;
   desired.scale = intent.scale;
   std::erase_if(desired.placement, [&](const auto& one) { return !placed.contains(one.first); });
@@ -183,9 +194,12 @@ void commitSkips(const Planned& planned, const PlanOutcome& outcome, Desired& de
 
 // A move proves a spec only if all of the service was stopped before.
 bool provesSpec(const Planned& planned, const PlanOutcome& outcome) {
+  const auto blames_host = [&](const InstanceFailure& one) {
+    return one.unreachable || planned.plan.is_recovery || planned.intent.unfit.contains(one.host);
+  };
   return !outcome.error && (countReady(planned, outcome) > 0 || planned.intent.instances.empty()) &&
          (!planned.intent.isMove() || planned.snapshot.published.empty()) &&
-         std::ranges::all_of(outcome.failures, [](const auto& one) { return one.unreachable; });
+         std::ranges::all_of(outcome.failures, blames_host);
 }
 
 void commitRollout(const Planned& planned, const PlanOutcome& outcome, WallTime now,

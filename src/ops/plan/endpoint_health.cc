@@ -21,7 +21,7 @@ Sight sightIn(const Snapshot& snapshot, const Endpoint& endpoint) {
 bool mustNotReturn(const Desired& desired, const Endpoint& endpoint) {
   const int index = endpoint.instance.index;
   return desired.left_on.contains(endpoint.host.str()) &&
-         (!isPlacedOn(desired, index, endpoint.host) || desired.held.contains(index));
+         (!isPlacedOn(desired, index, endpoint.host) || isStopped(desired, index));
 }
 
 Drift switched(Endpoint endpoint, Sight because, Millis due_in = Millis(0)) {

@@ -60,7 +60,7 @@ bool missedRollout(const Facts& facts, const HostName& host, const InstanceStatu
 
 void checkStopped(const Facts& facts, const Placed& placed, const InstanceStatus* status,
                   Differences& found) {
-  const Held& held = facts.desired.held.at(placed.instance.index);
+  const Held& held = *stopOf(facts.desired, placed.instance.index);
   // After a boot, a host that has missed the stop starts a waiting instance by itself.
   const bool runs = status != nullptr &&
                     (isStartedByHand(*status) || (status->waits && facts.wasSkipped(placed.host)));
@@ -142,7 +142,7 @@ void checkSpec(const Facts& facts, const Placed& placed, const InstanceStatus& s
   if (!is_behind && (isOpen(facts.desired) || status.version == desired.version)) return;
   Drift& outdated = found.emplace_back(about(Wrong::kOutdated, placed));
   outdated.is_repairable = missedRollout(facts, placed.host, status) && facts.mayRender();
-  outdated.remedies = forOutdatedInstance(factsOf(facts.snapshot));
+  outdated.remedies = forOutdatedInstance(factsOf(facts.snapshot), placed.instance.index);
   if (isOpen(desired)) {
     outdated.problem = "has missed the rollout before the waiting canary";
     outdated.remedies = forOpenChange(factsOf(facts.snapshot));
@@ -175,7 +175,7 @@ void checkPublished(const Facts& facts, const Placed& placed, const InstanceStat
   // An older build drops the probe when it rewrites the list.
   const bool has_probe =
       is_here && published->primary_probe == (status.member ? status.member->probe : "");
-  if (has_probe && (published->state == EndpointState::kDraining ||
+  if (has_probe && (isDrained(*published) ||
                     sightOf(*published, snapshot.hosts.at(placed.host).instances) == Sight::kReady))
     return;
   Drift unpublished = about(Wrong::kUnpublished, placed);
@@ -249,7 +249,7 @@ void checkPlaced(const Facts& facts, const Placed& placed, Differences& found) {
   if (facts.snapshot.data_host.value_or(placed.host) != placed.host)
     return checkApart(facts, placed, found);
   const InstanceStatus* status = facts.snapshot.current(placed.host, placed.instance.index);
-  if (facts.desired.held.contains(placed.instance.index))
+  if (isStopped(facts.desired, placed.instance.index))
     return checkStopped(facts, placed, status, found);
   if (facts.desired.spec_digest.empty()) return;
   if (!facts.snapshot.hosts.contains(placed.host)) return checkSilent(facts, placed, found);
@@ -286,7 +286,7 @@ void checkLost(const Facts& facts, Differences& found) {
 bool mayRemove(const Facts& facts, const Orphan& orphan) {
   const int index = orphan.id.index;
   const auto home = facts.desired.placement.find(index);
-  if (home == facts.desired.placement.end() || facts.desired.held.contains(index) ||
+  if (home == facts.desired.placement.end() || isStopped(facts.desired, index) ||
       facts.snapshot.data_host.value_or(orphan.host) != orphan.host)
     return facts.wasSkipped(orphan.host);
   const InstanceStatus* there = facts.snapshot.current(HostName(home->second), index);
@@ -336,7 +336,7 @@ void checkOrphans(const Facts& facts, Differences& found) {
     else
       one.repaired = fmt::format(
           "{} removed from {}: it {} on {}", orphan.id, orphan.host,
-          facts.desired.held.contains(orphan.id.index) ? "is stopped" : "runs", home->second);
+          isStopped(facts.desired, orphan.id.index) ? "is stopped" : "runs", home->second);
   }
   for (const Endpoint& endpoint : snapshot.published) {
     if (isOpen(facts.desired) || facts.desired.placement.contains(endpoint.instance.index) ||

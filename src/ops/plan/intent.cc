@@ -166,7 +166,7 @@ Placement Intent::withData() const {
 
 Placement Intent::reachable() const {
   Placement rest = instances;
-  std::erase_if(rest, [this](const Placed& one) { return skips(one.host); });
+  std::erase_if(rest, [this](const Placed& one) { return skips(one.host) || unfit.contains(one.host); });
   return rest;
 }
 
@@ -183,7 +183,7 @@ PlanInput planInputOf(const Snapshot& snapshot, const Intent& intent) {
                   {},
                   intent.stateful,
                   intent.handovers};
-  for (const auto& [index, held] : snapshot.desired.held) input.held.push_back(index);
+  for (const int index : stoppedIndexes(snapshot.desired)) input.held.push_back(index);
   for (const auto& [index, held] : intent.stay_stopped) input.held.push_back(index);
   // A stop without a quorum needs no lock, so it may have come since the transaction began.
   for (const Drift& one : findDifferences(snapshot, nullptr))
@@ -200,12 +200,23 @@ PlanInput planInputOf(const Snapshot& snapshot, const Intent& intent) {
   input.before = stateBefore(snapshot, intent);
   input.scale_out = intent.scale_out;
   input.only_adds = intent.only_adds;
+  input.is_recovery = isRecovery(snapshot, intent);
   input.canary_only = intent.canary_only;
   if (input.canary_only && !intent.force && !snapshot.desired.rolling_to.empty())
     for (const ObservedInstance& one : snapshot.compared)
       if (one.current && one.ready && one.up_to_date && *input.canary_only > 0)
         --*input.canary_only;
   return input;
+}
+
+bool isRecovery(const Snapshot& snapshot, const Intent& intent) {
+  const Manifest& manifest = intent.manifest();
+  if (intent.stateful || manifest.stateful || manifest.isJob() || intent.canary_only ||
+      !intent.limits.roll_back || !intent.handovers.empty() ||
+      std::ranges::any_of(snapshot.generations(), &ObservedInstance::stateful))
+    return false;
+  if (intent.action != Action::kDeploy) return intent.only_adds;
+  return intent.is_rollback || stateBefore(snapshot, intent).has_crashed;
 }
 
 Plan planChange(const Snapshot& snapshot, const Intent& intent) {
@@ -230,6 +241,24 @@ Result<void> checkMembersAllow(const Planned& planned) {
   const Intent& intent = planned.intent;
   if (!intent.members || intent.allows_degraded) return {};
   return checkNotDegrading(planned.plan, *intent.members);
+}
+
+// Instances on a host that was skipped keep a service reachable only if that host returns.
+Result<void> checkRemovalsSpare(const Planned& planned) {
+  const auto& [intent, snapshot, plan] = planned;
+  if (intent.action != Action::kDeploy || intent.instances.empty() || intent.manifest().isJob())
+    return {};
+  const Placement removed =
+      instancesNotIn(placementOf(snapshot.service, snapshot.desired), intent.instances);
+  std::set<InstanceId> serving = plan.before.value_or(ServiceState()).serving;
+  for (const InstanceId& id : itemsOf<PublishStep>(plan)) serving.insert(id);
+  Result<void> spared =
+      checkMaySpare(snapshot, intent.manifest(), dipOf(instancesOf(removed), serving, "removing"),
+                    true, intent.allows_degraded);
+  if (!spared && std::ranges::all_of(intent.instances,
+                                     [&](const Placed& one) { return intent.skips(one.host); }))
+    spared.error().code = Code::kUnreachable;
+  return spared;
 }
 
 bool Planned::opensRollout() const {
@@ -270,7 +299,7 @@ EndpointStages predictEndpoints(const Planned& planned) {
   Plan whole = planOf({PublishStep{withoutDrained(snapshot, instancesOf(plan.kept_running))}});
   whole.waves.insert(whole.waves.end(), plan.waves.begin(), plan.waves.end());
   std::vector<Endpoint> before = snapshot.published;
-  std::erase_if(before, [](const Endpoint& one) { return one.state == EndpointState::kDraining; });
+  std::erase_if(before, [](const Endpoint& one) { return isDrained(one); });
   return endpointStages(whole, std::move(before), fresh);
 }
 

@@ -1,6 +1,7 @@
 // What a command wants of one service, and the plan that follows from it. Pure.
 #pragma once
 
+#include "ops/core/host_errors.h"
 #include "ops/core/render.h"
 #include "ops/core/snapshot.h"
 #include "ops/plan/progress.h"
@@ -57,6 +58,9 @@ struct Intent {
 
   std::optional<Members> members{};  // of a replica set, as planIntent() has found them
   bool allows_degraded = false;
+  // Hosts that answer, but cannot take the change, and why. Their instances stay as they are.
+  HostErrors unfit{};
+  bool skips_unfit = false;  // also if it is no recovery
 
   const Manifest& manifest() const { return *setting.manifest; }
   const ServiceName& service() const { return setting.manifest->service; }
@@ -66,13 +70,15 @@ struct Intent {
     return awaiting_restore.empty() ? !instances.empty() : !withData().empty();
   }
   bool skips(const HostName& host) const;
-  Placement reachable() const;  // `instances`, except those on skipped hosts
+  Placement reachable() const;  // `instances`, except those on skipped and unfit hosts
   Placement withData() const;   // of these, the ones that await no restore
 };
 
 // What a deploy, a move or a removal is planned from. Its changes are explained from the same.
 PlanInput planInputOf(const Snapshot& snapshot, const Intent& intent);
 Plan planChange(const Snapshot& snapshot, const Intent& intent);
+// Whether the plan goes on past a bad host; recovery_budget.h has the rules.
+bool isRecovery(const Snapshot& snapshot, const Intent& intent);
 
 struct Planned {
   Intent intent;
@@ -102,6 +108,9 @@ struct Planned {
 
 // kRefused if it stops a member that its replica set needs.
 [[nodiscard]] Result<void> checkMembersAllow(const Planned& planned);
+
+// kRefused if it removes instances, and leaves too few serving.
+[[nodiscard]] Result<void> checkRemovalsSpare(const Planned& planned);
 
 // What would be published after each step. Ports that a host has yet to choose are 0.
 EndpointStages predictEndpoints(const Planned& planned);

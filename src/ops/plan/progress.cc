@@ -4,6 +4,7 @@
 
 #include "base/append.h"
 #include "base/text.h"
+#include "model/core/node_set.h"
 #include "ops/core/host_errors.h"
 #include "ops/core/snapshot.h"
 
@@ -67,11 +68,15 @@ Error errorAfterUndo(const Progress& progress, const Limits& limits) {
   if (std::string why = undoErrorsText(progress.results); !why.empty()) {
     if (const size_t at = why.find(cause.message); at != std::string::npos)
       why.replace(at, cause.message.size(), "for the same reason");
-    return {Code::kPartial, fmt::format("{}\nputting back failed: {}", cause.message, why)};
+    return {Code::kPartial, fmt::format("{}\nthe rollback failed: {}", cause.message, why)};
   }
+  if (const std::set<InstanceId>& kept = progress.results.repaired; !kept.empty())
+    return {isInterrupt(progress) ? Code::kCancelled : Code::kPartial,
+            fmt::format("{}\n{} did not serve before, and {} the change", cause.message,
+                        foldNames(kept), kept.size() == 1 ? "keeps" : "keep")};
   if (earlierWavesMustStay(progress, limits) && !isInterrupt(progress))
     return {Code::kPartial,
-            cause.message + "\nwhat was brought before stays, for those readers may use it"};
+            cause.message + "\nthe earlier batches stay, because those proxies may send clients to them"};
   if (progress.results.is_marked && undoesEverything(progress, limits))
     return {Code::kPartial, cause.message + "\nthe request may be recorded; run it again"};
   return undoesEverything(progress, limits) ? Error{Code::kRolledBack, cause.message} : cause;
@@ -138,6 +143,7 @@ void advance(Progress& progress, StepResult step) {
   all.views_unreachable |= more.views_unreachable;
   all.has_swapped |= more.has_swapped;
   if (!step.adopted.empty()) putEndpoints(step.adopted, progress.published);
+  if (!step.published.empty()) progress.done.emplace_back(PublishStep{step.published});
   if (step.committed.empty()) return;
   const std::set<InstanceId> committed(step.committed.begin(), step.committed.end());
   for (Step& done : progress.done) done = without(done, committed);
@@ -227,13 +233,13 @@ PlanOutcome outcomeOf(const Progress& progress, const Limits& limits) {
   appendTo(outcome.failures, results.late_failures);
   if (!progress.error) {
     outcome.went_through = !progress.spent;
-    if (!results.undo_errors.empty())
+    if (!results.undo_errors.empty() && !(limits.recovery && outcome.went_through))
       outcome.error = Error{Code::kPartial, undoErrorsText(results)};
     return outcome;
   }
   outcome.error = errorAfterUndo(progress, limits);
   outcome.ended_as_before = progress.is_undoable && outcome.error->code == Code::kCancelled &&
-                            undoFrom(progress, limits) == 0;
+                            undoFrom(progress, limits) == 0 && results.repaired.empty();
   if (results.handed_over.empty()) return outcome;
   std::vector<std::string> moves;
   for (const Move& move : results.handed_over)

@@ -23,6 +23,7 @@ struct InstanceFailure {
   std::vector<std::string> ports_taken{};  // by another process
   Error cause{};                           // if a request has failed
   bool is_renewed = false;                 // it keeps its new generation
+  bool exceeds_budget = false;             // only a recovery has gone on past it
   std::string text() const { return fmt::format("{} on {}: {}", id, host, problem); }
 };
 // For a request to its host that ended in `error`, or a start that did not make it ready.
@@ -45,6 +46,13 @@ struct Running {
   bool is_watched = false;  // see Wave::watched; an exit with status 0 is then no failure
 };
 
+// What a recovery needs to tell a bad host from a bad program; see recovery_budget.h.
+struct RecoveryBudget {
+  std::set<InstanceId> renewed{};     // by this plan
+  std::set<HostName> proven_hosts{};  // the target served there before the plan
+  bool may_fail_wholly = false;       // it has one host, and its application has others
+};
+
 // What a plan may tolerate, and what it does about the rest.
 struct Limits {
   std::vector<HostName> skipped{};  // unreachable from the start
@@ -56,6 +64,7 @@ struct Limits {
   bool vetoable = true;      // by a dependent service that fails with the new endpoints
   bool resumes = false;      // an interrupted rollout, whose instances must be observed too
   bool is_rollback = false;  // the instances that it replaces may hang
+  std::optional<RecoveryBudget> recovery{};  // takes the place of the budgets of `upgrade`
 };
 // For steps that are carried out as far as possible, and that nothing can veto.
 Limits bestEffort();
@@ -73,6 +82,7 @@ struct Results {
   std::vector<InstanceId> ended_runs{};  // jobs whose run was stopped before it had finished
   std::set<InstanceId> down{};           // no generation that clients knew runs
   std::set<InstanceId> pinned{};         // new generations that stay, because clients may use them
+  std::set<InstanceId> repaired{};  // those of `pinned` that serve, and were down before
   std::vector<Error> undo_errors{};
   std::string shares{};    // of failed requests, if visitors have come
   bool is_marked = false;  // a MarkStep may have been recorded
@@ -87,6 +97,7 @@ struct StepResult {
   std::vector<Endpoint> adopted{};      // published, and now part of the state before the plan
   std::optional<Step> rest{};           // to run once the failures are dealt with
   std::optional<Error> error{};
+  std::vector<InstanceId> published{};  // by a StartStep; an undo withdraws them first
 };
 
 struct Progress {

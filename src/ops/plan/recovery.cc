@@ -74,7 +74,7 @@ bool runsAsDesired(const InstanceId& id, const Desired& desired,
   const protocol::InstanceStatus* current = findGeneration(instances, id.index);
   if (current == nullptr) return desired.version.empty();
   return current->version == desired.version && !wasReachedWith(current->spec_digest, desired) &&
-         (current->wanted || desired.held.count(id.index) != 0);
+         (current->wanted || isStopped(desired, id.index));
 }
 
 bool allRunAsDesired(const Snapshot& snapshot) {

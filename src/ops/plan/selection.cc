@@ -24,7 +24,7 @@ Selection selectPlaced(const Selector& selector, const Inventory& inventory,
     if (!selector.covers(placed)) continue;
     if (inventory.findHost(placed.host) == nullptr)
       selection.homeless.push_back(placed);
-    else if (selector.skips_stopped && desired.held.contains(placed.instance.index))
+    else if (selector.skips_stopped && isStopped(desired, placed.instance.index))
       selection.held.push_back(placed.instance);
     else
       selection.placed.push_back(placed);

@@ -26,6 +26,15 @@ size_t keptByUndo(const Wave& wave, const Progress& progress) {
   return keeps;
 }
 
+std::set<InstanceId> findRepaired(const Progress& progress) {
+  std::set<InstanceId> repaired;
+  if (progress.fails_visitors) return repaired;
+  for (const auto& [id, running] : progress.results.started)
+    if (progress.before.is_outage || progress.before.down.contains(id)) repaired.insert(id);
+  for (const InstanceId& id : progress.failed()) repaired.erase(id);
+  return repaired;
+}
+
 // The last wave concerns all instances, and stays last.
 Plan undoBrokenFirst(const Plan& undo, const std::set<InstanceId>& serving) {
   Plan plan;

@@ -12,6 +12,10 @@ std::vector<InstanceId> takenDownByUndo(const Wave& wave, const Progress& progre
 // plan, or if the new release fails the requests of visitors.
 size_t keptByUndo(const Wave& wave, const Progress& progress);
 
+// The started instances that an undo must leave alone if they serve: those that were down before,
+// and all in an outage. None if the new release fails the requests of visitors.
+std::set<InstanceId> findRepaired(const Progress& progress);
+
 // The result of planUndo(), in which the instances that are not `serving` come first.
 Plan undoBrokenFirst(const Plan& undo, const std::set<InstanceId>& serving);
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "ops/artifacts/specs.h"
+#include "ops/core/observe.h"
 
 namespace cctl::ops {
 
@@ -42,6 +43,26 @@ Result<protocol::GenerationSpec> renderAgain(Operation& operation, const Manifes
 bool seesTheSame(const protocol::GenerationSpec& a, const protocol::GenerationSpec& b) {
   return a.config == b.config && a.argv == b.argv && a.env == b.env && a.check == b.check &&
          a.reload == b.reload && a.pre_start == b.pre_start;
+}
+
+Result<std::vector<Result<size_t>>> countChanges(Operation& operation, const Manifest& manifest,
+                                                 const Placement& placement, const ServiceName& of,
+                                                 const EndpointStages& stages) {
+  CCTL_TRY(const EndpointsByService now, endpointsFor(operation.registers, manifest));
+  return forEachOf<size_t>(operation.fleet, placement, [&](const Placed& one) -> Result<size_t> {
+    Result<protocol::GenerationSpec> spec = generationOn(operation, one, 0);
+    if (!spec && spec.error().code == Code::kNotFound) return 0;
+    if (!spec) return fail(spec.error());
+    EndpointsByService endpoints = now;
+    size_t count = 0;
+    for (const std::vector<Endpoint>& stage : stages) {
+      endpoints[of] = stage;
+      CCTL_TRY(auto next, renderAgain(operation, manifest, one.host, *spec, endpoints));
+      if (!seesTheSame(next, *spec)) ++count;
+      *spec = std::move(next);
+    }
+    return count;
+  });
 }
 
 }  // namespace cctl::ops

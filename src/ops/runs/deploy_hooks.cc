@@ -221,6 +221,9 @@ HookResult runPreDeploy(const Effects& effects, const Planned& planned, bool rep
 }
 
 Placed hookPlace(Operation& operation, const Planned& planned, const Placed& usual) {
+  if (!planned.intent.stateful)
+    for (const Placed& one : planned.intent.withData())
+      if (!isStopped(planned.snapshot.desired, one.instance.index)) return one;
   if (!planned.intent.manifest().isReplicaSet()) return usual;
   const Members members = observeMembers(operation, planned.intent.service()).value_or(Members());
   if (std::ranges::count(members, "", &ReplicaSetMember::trouble) == 0) return usual;

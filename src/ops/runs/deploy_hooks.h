@@ -32,7 +32,8 @@ std::vector<DeployHook> dueHooks(const ServiceHooks& hooks, const Desired& desir
 // Removes the record of the hooks and the stored secrets of a service that is gone.
 [[nodiscard]] Result<void> removeHooksAndSecrets(const Effects& effects);
 
-// A replica set's own hooks run beside its primary, if it has one.
+// A replica set's own hooks run beside its primary, if it has one. Those of a stateless service
+// avoid a stopped instance, whose host may be broken.
 Placed hookPlace(Operation& operation, const Planned& planned, const Placed& usual);
 
 }  // namespace cctl::ops

@@ -134,7 +134,7 @@ InstanceFailure runFailure(const Placed& where, std::string_view what,
           exit,           false};
 }
 
-Result<std::vector<InstanceFailure>> checkRenderings(const Effects& effects,
+std::vector<InstanceFailure> checkRenderings(const Effects& effects,
                                                      const RunSetting& setting,
                                                      const Placement& instances) {
   Operation& operation = effects.operation();
@@ -154,7 +154,7 @@ Result<std::vector<InstanceFailure>> checkRenderings(const Effects& effects,
   for (size_t i = 0; i < instances.size(); ++i) {
     // The rollout counts a lost host against its own budget.
     if (!results[i] && results[i].error().code != Code::kUnreachable)
-      return fail(results[i].error());
+      failures.push_back(failureOf(instances[i].instance, instances[i].host, results[i].error()));
     if (results[i] && !results[i]->succeeded())
       failures.push_back(runFailure(instances[i], "check", *results[i]));
   }

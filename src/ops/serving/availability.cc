@@ -6,6 +6,7 @@
 #include "base/text.h"
 #include "model/core/node_set.h"
 #include "model/plan/first_batch.h"
+#include "ops/advice/remedies.h"
 #include "ops/serving/downtime.h"
 #include "ops/serving/serving.h"
 
@@ -46,6 +47,36 @@ void noteTroubles(const InstanceId& id, const protocol::InstanceStatus& status, 
     state.crashing.insert(id);
 }
 
+// In a crash loop, a process may be ready for a moment.
+bool hasCrashed(const protocol::InstanceStatus* status, bool is_crashing) {
+  using protocol::InstanceState;
+  if (status == nullptr) return true;
+  if (status->job || status->state == InstanceState::kUnhealthy) return false;
+  if (status->state == InstanceState::kReady) return is_crashing && status->crashes;
+  return isFailing(*status) || status->waits || (status->wanted && status->restarts > 0);
+}
+
+void noteOutage(const Snapshot& snapshot, ServiceState& state) {
+  if (snapshot.desired.spec_digest.empty()) return;  // a first deploy
+  size_t wanted = 0;
+  size_t crashed = 0;
+  size_t running = 0;
+  for (const Placed& one : placementOf(snapshot.service, snapshot.desired)) {
+    const Standing standing = standingOf(snapshot, one);
+    if (!standing.isWanted()) continue;
+    ++wanted;
+    if (standing.isDown()) state.down.insert(one.instance);
+    if (!snapshot.hosts.contains(one.host))
+      running += state.serving.count(one.instance);
+    else if (hasCrashed(standing.status, state.crashing.contains(one.instance)))
+      ++crashed;
+    else
+      ++running;
+  }
+  state.is_outage = wanted > 0 && state.serving.empty();
+  state.has_crashed = crashed > 0 && running == 0;
+}
+
 }  // namespace
 
 ServiceState stateOf(const Snapshot& snapshot, const std::set<HostName>& silent) {
@@ -56,11 +87,13 @@ ServiceState stateOf(const Snapshot& snapshot, const std::set<HostName>& silent)
   for (const auto& [host, report] : snapshot.hosts)
     for (const protocol::InstanceStatus& status : report.instances)
       if (status.current) noteTroubles({snapshot.service, status.index}, status, report.now, state);
+  noteOutage(snapshot, state);
   return state;
 }
 
 // What a wave removes from a host has moved, or was withdrawn before.
 std::vector<InstanceId> takenDownBy(const Wave& wave) {
+  if (wave.repairs()) return {};
   std::set<InstanceId> ids;
   for (const Step& step : wave.steps) {
     if (std::holds_alternative<StartStep>(step)) break;
@@ -70,6 +103,13 @@ std::vector<InstanceId> takenDownBy(const Wave& wave) {
     for (const OldGeneration& one : endedBy(step)) ids.insert(one.id);
   }
   return {ids.begin(), ids.end()};
+}
+
+Dip dipOf(const std::vector<InstanceId>& leaving, std::set<InstanceId> serving,
+          std::string_view verb) {
+  Dip dip{leaving, std::move(serving), verb};
+  std::erase_if(dip.stopped, [&](const InstanceId& id) { return dip.left.erase(id) == 0; });
+  return dip;
 }
 
 std::optional<Dip> findDeepestDip(const Plan& plan, const std::set<InstanceId>& serving) {
@@ -82,6 +122,10 @@ std::optional<Dip> findDeepestDip(const Plan& plan, const std::set<InstanceId>& 
     for (const InstanceId& id : publishedBy(wave)) left.insert(id);
   }
   return deepest;
+}
+
+size_t leastServing(const Manifest& manifest, bool needs_one) {
+  return static_cast<size_t>(std::max(manifest.upgrade.min_serving, needs_one ? 1 : 0));
 }
 
 Plan planInSafeOrder(const Manifest& manifest, const ServiceState& before, bool may_reorder,
@@ -104,14 +148,10 @@ void guardWaves(const Manifest& manifest, const std::set<InstanceId>& serving, P
   for (Wave& wave : plan.waves) {
     takeDown(wave, expected);
     const bool expects_peer = !expected.empty() && !plan.guards_members;
-    wave.keeps = static_cast<size_t>(std::max(manifest.upgrade.min_serving, expects_peer ? 1 : 0));
+    wave.keeps = leastServing(manifest, expects_peer);
     for (const InstanceId& id : publishedBy(wave))
       if (!before.lapsed.contains(id)) expected.insert(id);
   }
-}
-
-std::string servingText(const Dip& dip) {
-  return dip.left.empty() ? "no instance" : counted(dip.left.size(), "instance");
 }
 
 std::string missingPeersText(const Snapshot& snapshot, const Dip& dip) {
@@ -126,22 +166,32 @@ std::string missingPeersText(const Snapshot& snapshot, const Dip& dip) {
 }
 
 std::optional<Shortfall> findShortfall(const Snapshot& snapshot, const Manifest& manifest,
-                                       const Dip& dip, size_t keeps) {
+                                       const Dip& dip, size_t keeps,
+                                       const std::set<InstanceId>& failed) {
   if (dip.stopped.empty() || dip.left.size() >= keeps) return std::nullopt;
   const auto may_return = [&](const Placed& one) {
     const protocol::InstanceStatus* status = snapshot.current(one.host, one.instance.index);
-    return status != nullptr && status->wanted &&
+    return status != nullptr && status->wanted && !failed.contains(one.instance) &&
            status->state != protocol::InstanceState::kFailed &&
            !isDrained(snapshot.published, one.instance.index);
   };
   const auto returning =
       static_cast<size_t>(std::ranges::count_if(missingPeers(snapshot, dip), may_return));
   const int least = manifest.upgrade.min_serving;
-  return Shortfall{fmt::format("stopping {} would leave {} serving{}{}", foldNames(dip.stopped),
-                               servingText(dip),
+  return Shortfall{fmt::format("{} {} would leave {} serving{}{}", dip.verb, foldNames(dip.stopped),
+                               dip.left.empty() ? "no instance" : counted(dip.left.size(), "instance"),
                                least > 0 ? fmt::format(" (upgrade.min_serving is {})", least) : "",
                                missingPeersText(snapshot, dip)),
                    dip.left.size() + returning >= keeps};
+}
+
+Result<void> checkMaySpare(const Snapshot& snapshot, const Manifest& manifest, const Dip& dip,
+                           bool is_lasting, bool allows_degraded) {
+  const auto shortfall = findShortfall(snapshot, manifest, dip, leastServing(manifest, is_lasting));
+  if (!shortfall || allows_degraded) return {};
+  return fail(Code::kRefused,
+              "{}: nothing was changed: {}; {}", snapshot.service, shortfall->text,
+              adviceOnShortfall(snapshot.service));
 }
 
 }  // namespace cctl::ops

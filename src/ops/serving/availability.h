@@ -29,9 +29,17 @@ std::vector<InstanceId> takenDownBy(const Wave& wave);
 struct Dip {
   std::vector<InstanceId> stopped;
   std::set<InstanceId> left;  // serve meanwhile, given that the earlier waves have succeeded
+  std::string_view verb = "stopping";  // for messages
 };
+// Takes `leaving` out of `serving`. Those that do not serve are no loss.
+Dip dipOf(const std::vector<InstanceId>& leaving, std::set<InstanceId> serving,
+          std::string_view verb = "stopping");
 // The first of those that leave the fewest.
 std::optional<Dip> findDeepestDip(const Plan& plan, const std::set<InstanceId>& serving);
+
+// How many instances must go on serving. The service `needs_one` if the loss lasts, as that of a
+// drain or of a lower count does, or if a peer is expected to serve meanwhile.
+size_t leastServing(const Manifest& manifest, bool needs_one);
 
 // Rules 1 and 2. Calls `plan_with` once or twice.
 Plan planInSafeOrder(const Manifest& manifest, const ServiceState& before, bool may_reorder,
@@ -39,7 +47,6 @@ Plan planInSafeOrder(const Manifest& manifest, const ServiceState& before, bool 
 // Rule 3. `serving` were seen to serve.
 void guardWaves(const Manifest& manifest, const std::set<InstanceId>& serving, Plan& plan);
 
-std::string servingText(const Dip& dip);  // "no instance", "2 instances"
 // ", because api/2 on host3 fails its readiness check, and ..."; empty if no instance is missing.
 std::string missingPeersText(const Snapshot& snapshot, const Dip& dip);
 
@@ -48,8 +55,13 @@ struct Shortfall {
   std::string text;
   bool may_end = false;  // enough of the missing instances are on live hosts, and wanted there
 };
-// Nullopt if at least `keeps` instances are left.
+// The one check of whether instances may go. Nullopt if at least `keeps` are left. Those that have
+// `failed` in this command are not expected to return.
 std::optional<Shortfall> findShortfall(const Snapshot& snapshot, const Manifest& manifest,
-                                       const Dip& dip, size_t keeps);
+                                       const Dip& dip, size_t keeps,
+                                       const std::set<InstanceId>& failed = {});
+// The same as a refusal, before any change.
+[[nodiscard]] Result<void> checkMaySpare(const Snapshot& snapshot, const Manifest& manifest,
+                                         const Dip& dip, bool is_lasting, bool allows_degraded);
 
 }  // namespace cctl::ops

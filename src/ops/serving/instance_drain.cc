@@ -2,7 +2,6 @@
 
 #include <algorithm>
 
-#include "model/core/node_set.h"
 #include "model/core/primary.h"
 #include "ops/advice/remedies.h"
 #include "ops/serving/availability.h"
@@ -36,32 +35,20 @@ Result<void> checkMayDrain(const Snapshot& snapshot, const Manifest& manifest,
                            const Placement& instances, const std::set<InstanceId>& serving,
                            bool allows_degraded) {
   const ServiceName& service = snapshot.service;
-  Dip dip{instancesOf(instances), serving};
-  const std::string names = foldNames(dip.stopped);
+  const std::vector<InstanceId> ids = instancesOf(instances);
   const auto refuse = [&](const std::string& why, const char* label) {
-    const Target first{service, dip.stopped.front().index};
+    const Target first{service, ids.front().index};
     return fail(Code::kRefused, "{}: {}", first,
                 withRemedies(why, {serviceStep(label, "stop", first)}));
   };
   if (manifest.isJob()) return refuse("a job gets no traffic", "Suspend its runs");
   if (manifest.isReplicaSet() || !primaryProbeOf(snapshot.published).empty())
     return refuse("its clients follow the primary", "Take it out");
-  for (const InstanceId& id : dip.stopped) {
+  for (const InstanceId& id : ids)
     if (snapshot.endpointOf(id.index) == nullptr)
       return fail(Code::kRefused, "{} is {}, and gets no traffic", id,
-                  snapshot.desired.held.contains(id.index) ? "stopped" : "not published");
-    dip.left.erase(id);
-  }
-  const int least = manifest.upgrade.min_serving;
-  if (allows_degraded || dip.left.size() == serving.size() ||
-      dip.left.size() >= static_cast<size_t>(std::max(least, 1)))
-    return {};
-  return fail(Code::kRefused,
-              "{}: nothing was changed: draining {} would leave {} serving{}{}; add instances with "
-              "the command scale, or accept that with --allow-degraded",
-              service, names, servingText(dip),
-              least > 0 ? fmt::format(" (upgrade.min_serving is {})", least) : "",
-              missingPeersText(snapshot, dip));
+                  isStopped(snapshot.desired, id.index) ? "stopped" : "not published");
+  return checkMaySpare(snapshot, manifest, dipOf(ids, serving, "draining"), true, allows_degraded);
 }
 
 std::vector<InstanceId> withoutDrained(const Snapshot& snapshot, std::vector<InstanceId> ids) {

@@ -4,19 +4,18 @@
 
 #include "ops/advice/remedies.h"
 #include "ops/serving/downtime.h"
+#include "ops/serving/standing.h"
 
 namespace cctl::ops {
 namespace {
 
-constexpr const char* kStopped = "is stopped";
-
+// Members are published whatever their state, so only the current generation counts.
 std::string troubleOfMember(const Snapshot& snapshot, const ReplicaSetMember& member) {
-  if (snapshot.desired.held.contains(member.where.instance.index)) return kStopped;
-  if (!snapshot.hosts.contains(member.where.host)) return "is unreachable";
-  if (!member.status) return "does not run";
-  if (member.status->hasLapsed()) return "fails its readiness check";
-  const bool is_ready = member.status->state == protocol::InstanceState::kReady;
-  return is_ready && !member.isPending() ? "" : "is not ready";
+  Standing standing{member.is_stopped ? OperatorState::kStopped : OperatorState::kInService,
+                    obstacleOf(member.status ? &*member.status : nullptr), true};
+  if (standing.couldServe() && member.isPending()) standing.obstacle = Obstacle::kNotReady;
+  if (!snapshot.hosts.contains(member.where.host)) standing.obstacle = Obstacle::kHostSilent;
+  return std::string(standingText(standing));
 }
 
 bool stopsMember(const Wave& wave, const ReplicaSetMember& member) {
@@ -61,7 +60,7 @@ void assumeDone(const Wave& wave, Members& members) {
 
 // Nothing but an operator brings such a member back.
 std::string adviceForStopped(const Members& members) {
-  const auto stopped = std::ranges::find(members, kStopped, &ReplicaSetMember::trouble);
+  const auto stopped = std::ranges::find(members, true, &ReplicaSetMember::is_stopped);
   if (stopped == members.end()) return "";
   const std::string instance = stopped->where.instance.text();
   return "; " + remediesText({commandStep("Start that member first", "start " + instance)});
@@ -85,6 +84,7 @@ Members membersOf(const Snapshot& snapshot) {
     ReplicaSetMember& member = members.emplace_back(ReplicaSetMember{where});
     if (const auto* status = snapshot.current(where.host, where.instance.index))
       member.status = *status;
+    member.is_stopped = isStopped(snapshot.desired, where.instance.index);
     member.trouble = troubleOfMember(snapshot, member);
   }
   const std::vector<size_t> primaries = findPrimaries(reportsOf(members));

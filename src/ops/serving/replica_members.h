@@ -10,6 +10,7 @@ struct ReplicaSetMember {
   Placed where;
   std::optional<protocol::InstanceStatus> status{};
   std::string trouble{};  // why it is not ready; empty: it is
+  bool is_stopped = false;  // by an operator
 
   StopTurn turn() const;
   // Its shim is about to report its role.

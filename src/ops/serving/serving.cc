@@ -9,26 +9,10 @@ namespace {
 
 // For the generation behind an endpoint. `status` is null if there is none.
 Serving servingBehind(const Endpoint& endpoint, const protocol::InstanceStatus* status) {
-  if (endpoint.state != EndpointState::kReady || status == nullptr ||
-      status->state != protocol::InstanceState::kReady)
-    return Serving::kOut;
-  return status->hasLapsed() ? Serving::kLapsed : Serving::kServing;
-}
-
-const char* troubleOfReplica(const Snapshot& snapshot, const Placed& placed) {
-  if (snapshot.desired.held.contains(placed.instance.index)) return "is stopped";
-  if (isDrained(snapshot.published, placed.instance.index)) return "is drained";
-  if (!snapshot.hosts.contains(placed.host)) return "is unreachable or withdrawn";
-  const protocol::InstanceStatus* status = snapshot.current(placed.host, placed.instance.index);
-  if (status == nullptr) return "does not run";
-  if (status->state != protocol::InstanceState::kReady) return "is not ready";
-  return status->hasLapsed() ? "fails its readiness check" : "is withdrawn";
-}
-
-const Endpoint* findEndpoint(const std::vector<Endpoint>& published, int index) {
-  const auto found = std::ranges::lower_bound(
-      published, index, {}, [](const Endpoint& one) { return one.instance.index; });
-  return found != published.end() && found->instance.index == index ? &*found : nullptr;
+  const Standing standing{.obstacle = obstacleOf(status),
+                          .is_published = endpoint.state == EndpointState::kReady};
+  if (!standing.hasClients()) return Serving::kOut;
+  return standing.serves() ? Serving::kServing : Serving::kLapsed;
 }
 
 }  // namespace
@@ -54,13 +38,8 @@ bool serves(const protocol::InstanceStatus& status, std::string_view host,
          servingBehind(*endpoint, &status) == Serving::kServing;
 }
 
-bool isDrained(const std::vector<Endpoint>& published, int index) {
-  const Endpoint* endpoint = findEndpoint(published, index);
-  return endpoint != nullptr && endpoint->state == EndpointState::kDraining;
-}
-
 bool Replica::isReady() const {
-  return status != nullptr && status->state == protocol::InstanceState::kReady;
+  return Standing{.obstacle = obstacleOf(status)}.isReady();
 }
 
 std::vector<Replica> replicasOf(const Snapshot& snapshot) {
@@ -93,14 +72,15 @@ size_t countServing(const Snapshot& snapshot, const std::vector<InstanceId>& exc
 size_t countWanted(const Snapshot& snapshot) {
   return static_cast<size_t>(
       std::ranges::count_if(snapshot.desired.placement, [&](const auto& one) {
-        return !snapshot.desired.held.contains(one.first) &&
-               !isDrained(snapshot.published, one.first);
+        return operatorStateOf(snapshot.desired, snapshot.published, one.first) ==
+               OperatorState::kInService;
       }));
 }
 
 std::string whyNotServing(const Snapshot& snapshot, const Placed& placed) {
+  const std::string_view text = standingText(standingOf(snapshot, placed));
   return fmt::format("{} on {} {}", placed.instance, placed.host,
-                     troubleOfReplica(snapshot, placed));
+                     text.empty() ? "is about to stop" : text);
 }
 
 }  // namespace cctl::ops

@@ -10,7 +10,7 @@
 #include <string_view>
 #include <vector>
 
-#include "ops/core/snapshot.h"
+#include "ops/serving/standing.h"
 
 namespace cctl::ops {
 
@@ -42,9 +42,6 @@ Serving servingOf(const Endpoint* endpoint, const std::vector<protocol::Instance
 // For one generation on a host that has answered. `published` is sorted by index.
 bool serves(const protocol::InstanceStatus& status, std::string_view host,
             const std::vector<Endpoint>& published);
-
-// Whether an operator has taken the instance out of traffic. `published` is sorted by index.
-bool isDrained(const std::vector<Endpoint>& published, int index);
 
 // An endpoint, and what its host says about it. The pointers lead into the snapshot.
 struct Replica {

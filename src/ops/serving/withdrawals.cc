@@ -20,7 +20,7 @@ using Replicas = std::vector<Replica>;
 Replicas replicasInTraffic(const Snapshot& snapshot) {
   Replicas replicas = replicasOf(snapshot);
   std::erase_if(replicas,
-                [](const Replica& one) { return one.endpoint->state == EndpointState::kDraining; });
+                [](const Replica& one) { return isDrained(*one.endpoint); });
   return replicas;
 }
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "ops/core/observe.h"
+#include "ops/serving_checks/dependent_minimum.h"
 #include "ops/state/supervision.h"
 #include "protocol/diagnostics.h"
 
@@ -79,12 +80,41 @@ bool couldServe(const Snapshot& snapshot, const InstanceId& id) {
   });
 }
 
+// `dip_of` gives the deepest dip of the instances that serve at that moment.
+Result<void> awaitEnoughServing(Operation& operation, const Manifest& manifest,
+                                const std::vector<HostName>& skipped, Patience patience,
+                                const std::function<Dip(const std::set<InstanceId>&)>& dip_of) {
+  const Timer end(operation.runtime(), manifest.health.start_timeout);
+  for (std::string reported;;) {
+    CCTL_TRY(const ObservedPeers peers,
+             observePeers(operation, manifest.service, {skipped.begin(), skipped.end()}));
+    const Dip dip = dip_of(peers.serving);
+    const auto shortfall = findShortfall(peers.snapshot, manifest, dip, leastServing(manifest, false));
+    if (!shortfall) return {};
+    if (!shortfall->may_end || end.passed())
+      return checkMaySpare(peers.snapshot, manifest, dip, false, false);
+    if (patience == Patience::kAssumes) {
+      operation.warnOnce(manifest.service.str(),
+                         shortfall->text + "; the command waits, and then refuses");
+      return {};
+    }
+    if (std::exchange(reported, shortfall->text) != shortfall->text)
+      operation.events.phase("waiting: " + reported);
+    CCTL_CHECK(operation.runtime().sleep(kAskPeersEvery, operation.cancel));
+  }
+}
+
 }  // namespace
 
 Result<ObservedPeers> observePeers(const Execution& run, const Progress& progress) {
-  Operation live = liveCopyOf(run.operation);
-  CCTL_TRY(Snapshot snapshot, readService(live, run.service()));
-  return askAllPeers(live, std::move(snapshot), givenUpBy(run, progress));
+  return observePeers(run.operation, run.service(), givenUpBy(run, progress));
+}
+
+Result<ObservedPeers> observePeers(const Operation& operation, const ServiceName& service,
+                                   const std::set<HostName>& given_up) {
+  Operation live = liveCopyOf(operation);
+  CCTL_TRY(Snapshot snapshot, readService(live, service));
+  return askAllPeers(live, std::move(snapshot), given_up);
 }
 
 Result<std::optional<Shortfall>> askPeers(const Execution& run,
@@ -108,7 +138,7 @@ Result<std::optional<Shortfall>> askPeers(const Execution& run,
     dip.left.erase(id);
     if (couldServe(peers.snapshot, id)) dip.stopped.push_back(id);
   }
-  return findShortfall(peers.snapshot, run.manifest(), dip, keeps);
+  return findShortfall(peers.snapshot, run.manifest(), dip, keeps, progress.failed());
 }
 
 // Hosts that the command has skipped were down before.
@@ -120,35 +150,21 @@ bool awaitsFailover(const Execution& run, const Progress& progress) {
 }
 
 Result<void> requireMinServing(Operation& operation, const Planned& planned, Patience patience) {
-  const auto& [intent, snapshot, plan] = planned;
-  const Manifest& manifest = intent.manifest();
-  const auto least = static_cast<size_t>(manifest.upgrade.min_serving);
+  const Intent& intent = planned.intent;
+  if (intent.allows_degraded) return {};
   const auto stops_any = [](const Wave& wave) { return !takenDownBy(wave).empty(); };
-  if (least == 0 || intent.allows_degraded || std::ranges::none_of(plan.waves, stops_any))
-    return {};
-  Operation live = liveCopyOf(operation);
-  const std::set<HostName> skipped(intent.limits.skipped.begin(), intent.limits.skipped.end());
-  const Timer end(operation.runtime(), manifest.health.start_timeout);
-  for (std::string reported;;) {
-    CCTL_TRY(Snapshot now, readService(live, intent.service()));
-    const ObservedPeers peers = askAllPeers(live, std::move(now), skipped);
-    const std::optional<Shortfall> shortfall = findShortfall(
-        peers.snapshot, manifest, findDeepestDip(plan, peers.serving).value_or(Dip()), least);
-    if (!shortfall) return {};
-    if (!shortfall->may_end || end.passed())
-      return fail(Code::kRefused,
-                  "{0}: nothing was changed: {1}; see 'clusterctl status {0}', or accept that with "
-                  "--allow-degraded",
-                  intent.service(), shortfall->text);
-    if (patience == Patience::kAssumes) {
-      operation.warnOnce(intent.service().str(),
-                         shortfall->text + "; the command waits, and then refuses");
-      return {};
-    }
-    if (std::exchange(reported, shortfall->text) != shortfall->text)
-      operation.events.phase("waiting: " + reported);
-    CCTL_CHECK(operation.runtime().sleep(kAskPeersEvery, operation.cancel));
-  }
+  if (intent.manifest().upgrade.min_serving > 0 && std::ranges::any_of(planned.plan.waves, stops_any))
+    CCTL_CHECK(awaitEnoughServing(
+        operation, intent.manifest(), intent.limits.skipped, patience, [&](const auto& serving) {
+          return findDeepestDip(planned.plan, serving).value_or(Dip());
+        }));
+  CCTL_TRY(const std::vector<const Manifest*> dependents, findGuardedRestarts(operation, planned));
+  for (const Manifest* manifest : dependents)
+    CCTL_CHECK(awaitEnoughServing(operation, *manifest, intent.limits.skipped, patience,
+                                  [](const std::set<InstanceId>& serving) {
+                                    return serving.empty() ? Dip() : dipOf({*serving.begin()}, serving, "for `on_change`, restarting");
+                                  }));
+  return {};
 }
 
 }  // namespace cctl::ops

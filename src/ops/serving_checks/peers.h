@@ -15,6 +15,8 @@ struct ObservedPeers {
 };
 // All instances of the plan's service. It does not wait for hosts that the plan has given up.
 [[nodiscard]] Result<ObservedPeers> observePeers(const Execution& run, const Progress& progress);
+[[nodiscard]] Result<ObservedPeers> observePeers(const Operation& operation, const ServiceName& service,
+                                                 const std::set<HostName>& given_up);
 
 // Nullopt if `keeps` others serve, or if none of `leaving` could. It asks few hosts if all is well.
 [[nodiscard]] Result<std::optional<Shortfall>> askPeers(const Execution& run,
@@ -28,7 +30,8 @@ enum class Patience {
   kWaits,    // for instances that may return, up to `health.start_timeout`
   kAssumes,  // that they will; for a preview
 };
-// Before any change: kRefused if the plan would leave fewer instances than `upgrade.min_serving`.
+// Before any change: kRefused if the plan would leave fewer instances than `upgrade.min_serving`,
+// of its own service or of one that restarts for it.
 [[nodiscard]] Result<void> requireMinServing(Operation& operation, const Planned& planned,
                                              Patience patience);
 

@@ -5,6 +5,7 @@
 #include "ops/core/contacts.h"
 #include "ops/core/probe.h"
 #include "ops/rendering/deployed.h"
+#include "ops/state/operator_state.h"
 #include "protocol/watch.h"
 
 namespace cctl::ops {
@@ -73,7 +74,7 @@ Result<Placement> findStrandedClients(Operation& operation, const Planned& plann
   for (const ServiceName& name : directDependants(*services, service)) {
     CCTL_TRY(const Desired desired, readDesired(operation.registers, name));
     for (const Placed& one : placementOf(name, desired)) {
-      if (!cut_off.contains(one.host) || desired.held.contains(one.instance.index)) continue;
+      if (!cut_off.contains(one.host) || isStopped(desired, one.instance.index)) continue;
       if (!is_alive.contains(one.host)) is_alive[one.host] = isAlive(operation, planned, one);
       if (is_alive.at(one.host)) stranded.push_back(one);
     }

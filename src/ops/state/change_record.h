@@ -22,6 +22,8 @@ struct ChangeRecord {
   std::string from;                    // version before; empty: none, or it is not about versions
   std::string to;                      // version wanted
   std::vector<std::string> signed_by;  // who signed the release that it brings
+  // Only a lock stores it. An `apply` that names a version has the action "deploy".
+  bool is_of_apply = false;
 
   bool operator==(const ChangeRecord&) const = default;
 

@@ -122,6 +122,7 @@ JsonText encodeLock(const LockValue& value) {
   json["format"] = kLockFormat;
   // Only here: in a history entry, 0.1.0 would take a further field for tampering.
   if (const uint64_t term = value.holder.identity.term; term != 0) json["term"] = term;
+  if (value.holder.is_of_apply) json["apply"] = true;
   if (value.unrecorded) json["unrecorded"] = encodeChange(*value.unrecorded);
   return {dumpJson(json)};
 }
@@ -134,6 +135,7 @@ Result<LockValue> decodeLock(const JsonText& value) {
   try {
     LockValue lock{decodeChange(json)};
     lock.holder.identity.term = json.value("term", uint64_t{0});
+    lock.holder.is_of_apply = json.value("apply", false);
     if (json.contains("unrecorded")) lock.unrecorded = decodeChange(json["unrecorded"]);
     return lock;
   } catch (const std::exception& error) {

@@ -1,0 +1,82 @@
+#include "ops/engine/steps_early_publish.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/append.h"
+#include "ops/engine/steps.h"
+#include "ops/ports/reachability.h"
+
+namespace cctl::ops {
+
+std::vector<InstanceFailure> findUnreachable(const Execution& run, const Progress& progress,
+                                             const std::map<InstanceId, Running>& ready) {
+  std::vector<Endpoint> fresh;
+  for (const auto& [id, running] : ready)
+    if (const auto host = run.operation.fleet.await(running.host))
+      fresh.push_back(readyEndpoint({id, running.host}, (*host)->published_address,
+                                    run.setting.version, running.ports));
+  auto problems = checkReachable(run.operation, run.manifest(), fresh, progress.answering_ports);
+  // The proxies are known to reach the addresses that serve already.
+  std::erase_if(fresh, [&](const Endpoint& one) {
+    return std::ranges::count(progress.published, one.address, &Endpoint::address) > 0;
+  });
+  if (problems.empty() && run.limits.vetoable)
+    problems = checkReachableFromProxies(run.operation, run.manifest(), fresh);
+  std::vector<InstanceFailure> failures;
+  for (const auto& [where, problem] : problems)
+    failures.push_back({where.instance, where.host, problem});
+  return failures;
+}
+
+EarlyPublisher::EarlyPublisher(const Execution& run, const Progress& progress)
+    : run_(run), progress_(progress), operation_(run.operation) {}
+
+void EarlyPublisher::add(const InstanceId& id, const Running& running) {
+  const std::lock_guard lock(mutex_);
+  waiting_[id] = running;
+}
+
+void EarlyPublisher::close() {
+  const std::lock_guard lock(mutex_);
+  is_closed_ = true;
+}
+
+void EarlyPublisher::publishAll() {
+  constexpr Millis kCheckEvery{50};
+  while (!result_.error) {
+    std::unique_lock lock(mutex_);
+    std::map<InstanceId, Running> ready = std::exchange(waiting_, {});
+    if (ready.empty() && is_closed_) return;
+    lock.unlock();
+    if (ready.empty())
+      (void)operation_.runtime().sleep(kCheckEvery, nullptr);
+    else if (!operation_.isCancelled())
+      publish(std::move(ready));
+  }
+}
+
+// The instances were down, so a dependent service that fails with them is no reason to undo them.
+void EarlyPublisher::publish(std::map<InstanceId, Running> ready) {
+  const Execution checking(operation_, *run_.lease, run_.setting, run_.limits);
+  for (InstanceFailure& one : findUnreachable(checking, progress_, ready)) {
+    ready.erase(one.id);
+    result_.results.failures.push_back(std::move(one));
+  }
+  PublishStep step;
+  for (const auto& [id, running] : ready) step.items.push_back(id);
+  appendTo(result_.published, step.items);
+  Progress started;
+  started.results.started = std::move(ready);
+  result_.error = perform({operation_, *run_.lease, run_.setting, bestEffort()}, step, started).error;
+}
+
+void EarlyPublisher::finish(StepResult& result) {
+  run_.operation.takeFindings(operation_);
+  appendTo(result.results.failures, result_.results.failures);
+  result.published = result_.published;
+  result.error = result_.error;
+  if (!result.error && operation_.isCancelled()) result.error = {Code::kCancelled, "interrupted"};
+}
+
+}  // namespace cctl::ops

@@ -1,0 +1,62 @@
+#include "ops/plan/host_fault.h"
+
+#include <algorithm>
+
+#include "base/append.h"
+#include "ops/advice/remedies.h"
+#include "ops/serving/serving.h"
+
+namespace cctl::ops {
+namespace {
+
+// `failed` are on one host.
+Remedies adviseOnHost(const Planned& planned, const Snapshot& now, const Placement& failed,
+                      bool is_recorded) {
+  const HostName& host = failed.front().host;
+  const Manifest& manifest = planned.intent.manifest();
+  const ServiceFacts facts = factsOf(now, planned.intent.setting.inventory);
+  Placement there;
+  bool has_peer = false;
+  bool peer_serves = false;
+  bool serves = false;
+  for (const Placed& one : placementOf(now.service, now.desired)) {
+    const Standing standing = standingOf(now, one);
+    if (standing.isStopped()) continue;
+    if (one.host == host) there.push_back(one);
+    has_peer |= one.host != host;
+    (one.host == host ? serves : peer_serves) |= standing.hasClients();
+  }
+  if (there.empty()) return manifest.place.count && has_peer ? forBadSpareHost(host) : Remedies();
+  if (!has_peer || (serves && !peer_serves) || manifest.isReplicaSet()) return {};
+  // Its other instances may have taken the change.
+  if (is_recorded) there = failed;
+  Remedies steps;
+  for (const Placed& one : there)
+    steps.push_back(stopRemedy(facts, one.instance.index,
+                               is_recorded ? fmt::format("Take {} out until {} is repaired", one.instance, host)
+                                           : fmt::format("Leave {} on {} out of the next try", one.instance, host)));
+  return steps;
+}
+
+}  // namespace
+
+Remedies adviseOnFailures(const Planned& planned, const Snapshot& now,
+                          const std::vector<InstanceFailure>& failures, bool is_recorded) {
+  constexpr size_t kMostRemedies = 4;
+  std::map<HostName, Placement> by_host;
+  for (const InstanceFailure& one : failures)
+    if (!one.unreachable && !one.is_renewed) by_host[one.host].push_back({one.id, one.host});
+  Remedies steps;
+  if (planned.intent.isMove() || by_host.empty()) return steps;
+  if (is_recorded || by_host.size() == 1)
+    for (const auto& [host, failed] : by_host)
+      appendTo(steps, adviseOnHost(planned, now, failed, is_recorded));
+  steps.resize(std::min(steps.size(), kMostRemedies));
+  const bool blames_target = by_host.size() > 1 || hostsOf(planned.intent.instances).size() == 1;
+  if (!is_recorded && planned.intent.is_rollback && blames_target)
+    appendTo(steps, forBadRollbackTarget(factsOf(now, planned.intent.setting.inventory),
+                                         planned.intent.setting.version));
+  return steps;
+}
+
+}  // namespace cctl::ops
