@@ -19,6 +19,7 @@
 #include "model/parse/load.h"
 #include "ops/etcd/etcd_cluster.h"
 #include "ops/queries/outages.h"
+#include "ops/rendering/stand_ins.h"
 #include "serve/api/authenticator.h"
 #include "transport/ssh_config.h"
 
@@ -94,9 +95,15 @@ Result<const Inventory*> Context::inventory() {
   if (inventory_) return inventory_.get();
   LoadedInventory loaded = loadInventory(DiskFiles(), globals_.inventory);
   // What is merely untidy is told by `validate`, not by every command.
-  const bool usable = may_leave_out_ && loaded.usable;
+  const auto is_readable = [&](const std::string& target) {
+    return loaded.readable.contains(ServiceName(target.substr(0, target.find('/'))));
+  };
+  const bool usable =
+      loaded.usable &&
+      (may_leave_out_ || (own_targets_ && std::ranges::all_of(*own_targets_, is_readable)));
   if (!loaded.ok() && !usable) return fail(toError(loaded.problems));
   if (usable) tellLeftOut(loaded.problems);
+  if (usable && own_targets_) loaded.usable = withStandIns(std::move(*loaded.usable));
   auto read = std::make_shared<Inventory>(std::move(usable ? *loaded.usable : *loaded.inventory));
   // The model knows no environment.
   const std::string home = ssh::homeDirectory();
@@ -118,10 +125,21 @@ void Context::doWithoutInventory() {
 void Context::tellLeftOut(const std::vector<Problem>& problems) {
   const std::string all =
       problems.size() > 1 ? fmt::format(" for all {} problems", problems.size()) : "";
-  progress_.warning("",
-                    fmt::format("{}\n  going on without the services that are not in order; see "
-                                "`clusterctl validate`{}",
-                                problems.front().text(), all));
+  progress_.warning("", fmt::format("{}\n  going on {}; see `clusterctl validate`{}",
+                                    problems.front().text(),
+                                    own_targets_ ? "with what is deployed, and sending the masters nothing"
+                                                 : "without the services that are not in order",
+                                    all));
+}
+
+// A pool of hosts keeps the inventory that it began with, so this needs sessions of its own.
+Inventory Context::withStandIns(Inventory usable) {
+  Context reader(globals_, typed_, shim_, cancel_, {}, backend_);
+  reader.inventory_ = std::make_shared<Inventory>(usable);
+  reader.only_looks_ = reader.heeds_limit_ = true;
+  usable.is_partial = true;
+  const Result<ops::Operation*> operation = reader.operation();
+  return operation ? ops::withDeployedStandIns(**operation) : usable;
 }
 
 Result<std::vector<HostName>> Context::limitedHosts() {

@@ -149,6 +149,8 @@ Result<int> runJobs(Context& context, ops::Operation& operation, const Placement
 }
 
 Result<int> runLifecycle(Context& context, ops::Action action, const LifecycleOptions& options) {
+  if (action != ops::Action::kReload && action != ops::Action::kSignal)
+    context.useDeployedForOthers(options.targets);
   CCTL_TRY(const ops::LifecycleRequest request, lifecycleRequest(context, action, options));
   CCTL_TRY(const Inventory* inventory, context.inventory());
   if (action == ops::Action::kStop && inventory->serve.route &&

@@ -152,6 +152,7 @@ Result<int> runDeploy(Context& context, DeployOptions options) {
 }
 
 Result<int> runRollback(Context& context, const DeployOptions& options) {
+  context.useDeployedForOthers({options.service});
   CCTL_TRY(ops::DeployRequest request, deployRequest(context, options));
   std::optional<Version> version;
   if (!options.version.empty()) {

@@ -72,14 +72,15 @@ class Loader {
       inventory_.digest = digest();
       loaded.inventory = std::move(inventory_);
     } else if (cluster_read_) {
-      loaded.usable = usablePart(loaded.problems);
+      loaded.usable = usablePart(loaded.problems, loaded.readable);
     }
     return loaded;
   }
 
  private:
   // Nothing when what is wrong lies in cluster.yaml, whoever found it.
-  std::optional<Inventory> usablePart(const std::vector<Problem>& problems) const {
+  std::optional<Inventory> usablePart(const std::vector<Problem>& problems,
+                                      std::set<ServiceName>& readable) const {
     std::set<std::string> bad_files;
     for (const Problem& problem : problems) {
       const std::string& file = problem.where.file;
@@ -87,6 +88,9 @@ class Loader {
       if (!isInFolder(file, "services")) return std::nullopt;
       bad_files.insert(file);
     }
+    for (const auto& [name, manifest] : inventory_.services)
+      if (!bad_files.contains(manifest.where.file))
+        readable.insert({name, inventory_.applicationOf(name)});
     const auto is_missing = [&](const ServiceName& name) {
       return !inventory_.services.contains(name);
     };

@@ -287,7 +287,7 @@ Result<void> warnOfUndoing(Operation& operation, const ServiceName& service,
 }
 
 bool checkoutApplies(Operation& operation, CheckoutUse use) {
-  if (use == CheckoutUse::kNone) return false;
+  if (use == CheckoutUse::kNone || operation.inventory().is_partial) return false;
   if (const Result<void> committed = checkCommitted(operation); !committed) {
     operation.warnOnce(
         "", "the cluster keeps its settings and variables: " + committed.error().message);

@@ -189,7 +189,7 @@ Result<void> sendUntilUncontested(const std::function<Result<void>(bool)>& send)
 }  // namespace
 
 Result<void> sendCheckout(Operation& operation, Operation& observer, const Sent& sent) {
-  if (!operation.secrets.runs_sources) return {};
+  if (!operation.secrets.runs_sources || operation.inventory().is_partial) return {};
   Result<void> done = sendUntilUncontested(
       [&](bool is_first) { return sendOnce(operation, is_first ? observer : operation, sent); });
   if (!done && done.error().code == Code::kRefused && sent.settings != CheckoutUse::kNone &&

@@ -226,7 +226,7 @@ Placed hookPlace(Operation& operation, const Planned& planned, const Placed& usu
       if (!isStopped(planned.snapshot.desired, one.instance.index)) return one;
   if (!planned.intent.manifest().isReplicaSet()) return usual;
   const Members members = observeMembers(operation, planned.intent.service()).value_or(Members());
-  if (std::ranges::count(members, "", &ReplicaSetMember::trouble) == 0) return usual;
+  if (std::ranges::none_of(members, &ReplicaSetMember::isHealthy)) return usual;
   const Result<ReplicaSetMember> primary = awaitPrimary(operation, planned.intent.service());
   // A host that the instance is leaving does not get the release.
   return primary && std::ranges::count(planned.intent.withData(), primary->where) > 0

@@ -70,7 +70,7 @@ std::string adviceForStopped(const Members& members) {
 
 StopTurn ReplicaSetMember::turn() const {
   if (status && status->isPrimary()) return StopTurn::kPrimary;
-  return trouble.empty() ? StopTurn::kReady : StopTurn::kBroken;
+  return isHealthy() ? StopTurn::kReady : StopTurn::kBroken;
 }
 
 bool ReplicaSetMember::isPending() const {
@@ -144,7 +144,7 @@ std::optional<protocol::BackupLineage> lineageOfReplicaSet(const Members& member
   protocol::BackupLineage lineage = (*primary)->status->backup->lineage;
   if (lineage.epoch == 0) return std::nullopt;
   for (const ReplicaSetMember& one : members)
-    if (one.trouble.empty() && one.status->backup &&
+    if (one.isHealthy() && one.status->backup &&
         one.status->backup->lineage.repository == lineage.repository &&
         one.status->backup->lineage.epoch > lineage.epoch)
       lineage = one.status->backup->lineage;
@@ -154,7 +154,7 @@ std::optional<protocol::BackupLineage> lineageOfReplicaSet(const Members& member
 Members missingFromQuorum(const Members& electors) {
   Members missing;
   for (const ReplicaSetMember& one : electors)
-    if (!one.trouble.empty()) missing.push_back({one.where, std::nullopt, one.trouble});
+    if (!one.isHealthy()) missing.push_back({one.where, std::nullopt, one.trouble});
   return electors.size() > 2 && missing.size() * 2 >= electors.size() ? missing : Members();
 }
 
@@ -186,7 +186,7 @@ std::string whyDegrading(const Wave& wave, const Members& members) {
   for (const ReplicaSetMember& one : members) {
     if (!stopsMember(wave, one)) {
       if (one.where.instance.service == members.front().where.instance.service) ++staying;
-      if (!one.trouble.empty())
+      if (!one.isHealthy())
         troubles.push_back(
             fmt::format("{} on {} {}", one.where.instance, one.where.host, one.trouble));
     } else if (one.turn() != StopTurn::kBroken) {

@@ -12,6 +12,7 @@ struct ReplicaSetMember {
   std::string trouble{};  // why it is not ready; empty: it is
   bool is_stopped = false;  // by an operator
 
+  bool isHealthy() const { return trouble.empty(); }
   StopTurn turn() const;
   // Its shim is about to report its role.
   bool isPending() const;
