@@ -1,104 +1,30 @@
 // What every operation is given: the hosts, the registers, whom to tell, and who orders.
 #pragma once
 
-#include <atomic>
 #include <functional>
-#include <map>
-#include <memory>
-#include <mutex>
-#include <set>
 #include <string>
 #include <string_view>
 
-#include "base/cancel.h"
-#include "model/config/dependency_graph.h"
-#include "model/place/host_size.h"
+#include "ops/core/operation_shared.h"
 #include "ops/core/propagation.h"
 #include "ops/fleet/event.h"
 #include "ops/fleet/host_pool.h"
-#include "ops/state/commits.h"
 #include "ops/state/fenced_registers.h"
-#include "ops/state/identity.h"
 #include "ops/state/records.h"
 
 namespace cctl::ops {
 
-// How an operation gets the values of secrets, and which hosts keep them (core/secret_values.h).
-struct SecretAccess {
-  bool runs_sources = true;    // false in a master: it uses only the values that hosts keep
-  std::set<HostName> masters;  // keep a copy; empty: as the inventory says
-  // Each source runs at most once per command, because it may ask for a passphrase.
-  struct Resolved {
-    std::mutex mutex;
-    std::map<std::string, std::string> by_source;
-  };
-  std::shared_ptr<Resolved> resolved = std::make_shared<Resolved>();
-  // If set, a source's command gets the terminal. Called with true before that, and false after.
-  std::function<void(bool)> on_prompt{};
-};
+struct Operation : OperationShared, OperationNotes {
+  Operation(HostPool& hosts, FencedRegisters& source, EventSink& listener, const CancelToken* token,
+            Identity who, std::string typed, std::function<void(std::string_view)> step_hook = {})
+      : OperationShared{hosts, token, std::move(who), std::move(typed), std::move(step_hook)},
+        registers(source),
+        events(listener) {}
+  Operation(const Operation& other, FencedRegisters& source, EventSink& listener)
+      : OperationShared(other), OperationNotes(other), registers(source), events(listener) {}
 
-// The warnings that a command has given, so that it gives each only once. Thread-safe.
-class ReportedOnce {
- public:
-  bool isNew(const std::string& key) {
-    const std::lock_guard lock(mutex_);
-    return keys_.insert(key).second;
-  }
-
- private:
-  std::mutex mutex_;
-  std::set<std::string> keys_;
-};
-
-// What a command knows of the operator's checkout (core/checkout.h).
-struct CheckoutState {
-  std::optional<Result<GitCommit>> commit;
-  std::atomic<bool> has_yielded = false;  // the command has kept a change that the checkout lacks
-  std::mutex mutex;                       // guards what follows
-  std::map<std::string, std::string> digest_keys;  // by ID
-  std::map<std::string, bool> ancestors;  // by commit: whether the checkout descends from it
-  std::map<std::string, std::vector<GitCommit>> logs;              // by file
-  std::map<std::string, std::map<std::string, std::string>> past;  // its files, by commit
-};
-
-// The sizes of hosts, as far as a command has learned them (engine/host_sizes.h).
-struct KnownSizes {
-  std::mutex mutex;                                    // guards what follows
-  std::map<HostName, std::optional<HostSize>> probed;  // nullopt: the host did not answer
-  std::optional<std::map<HostName, HostSize>> from_leader;
-};
-
-struct HostAnswers;
-class RecentReads;
-
-struct Operation {
-  HostPool& fleet;
   FencedRegisters& registers;
   EventSink& events;
-  const CancelToken* cancel;
-  Identity identity;
-  std::string command;  // as typed
-  // For tests that break off at every step: called with the name of each before it is done.
-  std::function<void(std::string_view)> on_step = {};
-  // Hosts that once did not take names: told at the end, and not waited for again until then.
-  std::set<HostName> deaf = {};
-  std::string remark = {};  // behind the command, in the journals of hosts
-  // Manifests as they were deployed, once somebody asked for them: see engine/deployed.h.
-  std::shared_ptr<const ServiceMap> deployed = {};
-  // Dependent services that this command starts later. Their running instances wait for that.
-  std::set<ServiceName> starting = {};
-  std::set<ServiceName> failed_dependents = {};  // whose reload or restart by this command failed
-  SecretAccess secrets = {};
-  std::shared_ptr<ReportedOnce> reported = std::make_shared<ReportedOnce>();
-  // Asks the operator. Set only by the commands that may weaken the masters' `sign_off`.
-  std::function<bool(const std::string& question)> confirm_sign_off = {};
-  std::shared_ptr<CheckoutState> checkout = std::make_shared<CheckoutState>();
-  const HostAnswers* answers = nullptr;  // set only in the operation of a CommandSnapshot
-  // In a master: called once a transaction has its locks. An error ends it before any change.
-  std::function<Result<void>()> on_locked = {};
-  bool allows_degraded = false;  // it may stop an instance that its service cannot spare
-  std::shared_ptr<KnownSizes> sizes = std::make_shared<KnownSizes>();
-  RecentReads* recent = nullptr;  // set only in one of a command's several tasks
 
   const Inventory& inventory() const { return fleet.inventory(); }
   Runtime& runtime() const { return fleet.runtime(); }
@@ -125,27 +51,9 @@ struct Operation {
     return with(listener, std::move(text), registers);
   }
   Operation with(EventSink& listener, std::string text, FencedRegisters& source) const {
-    return {.fleet = fleet,
-            .registers = source,
-            .events = listener,
-            .cancel = cancel,
-            .identity = identity,
-            .command = command,
-            .on_step = on_step,
-            .deaf = deaf,
-            .remark = std::move(text),
-            .deployed = deployed,
-            .starting = starting,
-            .failed_dependents = failed_dependents,
-            .secrets = secrets,
-            .reported = reported,
-            .confirm_sign_off = confirm_sign_off,
-            .checkout = checkout,
-            .answers = answers,
-            .on_locked = on_locked,
-            .allows_degraded = allows_degraded,
-            .sizes = sizes,
-            .recent = recent};
+    Operation copy(*this, source, listener);
+    copy.remark = std::move(text);
+    return copy;
   }
 };
 
