@@ -67,7 +67,9 @@ Json placementJson(const Placement& placement) {
 }
 
 int countReached(const ops::ScaleOutcome& outcome) {
-  return outcome.isShort() && !outcome.error ? outcome.before + static_cast<int>(outcome.added.size()) : outcome.count;
+  return outcome.isShort() && !outcome.error
+             ? outcome.before + static_cast<int>(outcome.added.size())
+             : outcome.count;
 }
 
 Json scaledJson(const ops::ScaleRequest& request, const ops::ScaleOutcome& outcome, int exit_code) {
@@ -99,9 +101,9 @@ std::string scaleResult(const ops::ScaleRequest& request, const ops::ScaleOutcom
     return fmt::format("{}: not scaled; it still has {}\n", service,
                        counted(static_cast<size_t>(outcome.before), "instance"));
   const int reached = countReached(outcome);
-  std::string text = fmt::format("{}: {} → {} in {}", service, outcome.before,
-                                 counted(static_cast<size_t>(reached), "instance"),
-                                 humanDuration(outcome.took));
+  std::string text =
+      fmt::format("{}: {} → {} in {}", service, outcome.before,
+                  counted(static_cast<size_t>(reached), "instance"), humanDuration(outcome.took));
   if (outcome.isShort()) text += fmt::format(", and not the {} that were asked for", outcome.count);
   if (!outcome.held.empty())
     text += fmt::format("; all stay stopped until 'clusterctl start {}'", service);

@@ -56,7 +56,8 @@ std::string servingNow(const std::map<Version, size_t>& serving) {
   if (serving.empty()) return "no instance serves";
   std::vector<std::string> parts;
   for (const auto& [version, count] : serving)
-    parts.push_back(fmt::format("{} {} {}", counted(count, "instance"), count == 1 ? "serves" : "serve", version));
+    parts.push_back(fmt::format("{} {} {}", counted(count, "instance"),
+                                count == 1 ? "serves" : "serve", version));
   return fmt::format("{}", fmt::join(parts, ", and "));
 }
 

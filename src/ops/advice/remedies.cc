@@ -146,7 +146,8 @@ ServiceName ServiceFacts::application() const {
 }
 
 bool needsOpenVersion(const Desired& desired, const std::set<Version>& serving) {
-  return serving.contains(openChangeOf(desired).version) && !serving.contains(Version(desired.version));
+  return serving.contains(openChangeOf(desired).version) &&
+         !serving.contains(Version(desired.version));
 }
 
 ServiceFacts factsOf(const Snapshot& snapshot, const Inventory* inventory) {
@@ -157,9 +158,9 @@ ServiceFacts factsOf(const Snapshot& snapshot, const Inventory* inventory) {
           .desired = snapshot.desired,
           .inventory = inventory,
           .drained = snapshot.drained,
-          .lacks_host = std::ranges::any_of(snapshot.desired.placement, [&](const auto& one) {
-            return !snapshot.hosts.contains(HostName(one.second));
-          }),
+          .lacks_host = std::ranges::any_of(
+              snapshot.desired.placement,
+              [&](const auto& one) { return !snapshot.hosts.contains(HostName(one.second)); }),
           .needs_open_version = needsOpenVersion(snapshot.desired, published)};
 }
 
@@ -197,7 +198,8 @@ Remedies forOpenChange(const ServiceFacts& facts) {
       return forBadChange(facts);
     case OpenKind::kDeploy:
       steps = undoDeploy(facts);
-      steps.insert(facts.needs_open_version ? steps.begin() : steps.end(), finishDeploy(facts, open));
+      steps.insert(facts.needs_open_version ? steps.begin() : steps.end(),
+                   finishDeploy(facts, open));
       break;
     case OpenKind::kFirstDeploy:
     case OpenKind::kCanary:
@@ -251,12 +253,14 @@ Remedies forOutdatedInstance(const ServiceFacts& facts, int index) {
 
 Remedies forBadRollbackTarget(const ServiceFacts& facts, const Version& target) {
   const std::vector<GoodSpec>& good = facts.desired.good;
-  const auto older = std::find_if(
-      std::ranges::find(good, target.str(), &GoodSpec::version), good.end(), [&](const GoodSpec& one) {
-        return one.version != target.str() && one.version != facts.desired.version;
-      });
+  const auto older =
+      std::find_if(std::ranges::find(good, target.str(), &GoodSpec::version), good.end(),
+                   [&](const GoodSpec& one) {
+                     return one.version != target.str() && one.version != facts.desired.version;
+                   });
   if (older == good.end()) return {};
-  return {remedyByApi(facts, Aim::kUndo, "Go back further", "rollback", {{"version", older->version}})};
+  return {
+      remedyByApi(facts, Aim::kUndo, "Go back further", "rollback", {{"version", older->version}})};
 }
 
 NextStep stopRemedy(const ServiceFacts& facts, int index, std::string label) {
@@ -295,14 +299,15 @@ Remedies forCommonFailure(const ServiceFacts& facts, int index) {
 }
 
 Remedies forFailureOnHost(const ServiceFacts& facts, int index, const HostName& host,
- bool can_move) {
+                          bool can_move) {
   Remedies steps = forFailure(facts, index);
   if (facts.lacks_quorum || isStopped(facts.desired, index)) return steps;
   const auto add = [&](NextStep step) {
     steps.insert(std::ranges::find(steps, Aim::kUndo, &NextStep::aim), std::move(step));
   };
   if (can_move)
-    add(remedyByApi(facts, Aim::kRepair, "Try another host", "migrate", {{"from", host.str()}}, index));
+    add(remedyByApi(facts, Aim::kRepair, "Try another host", "migrate", {{"from", host.str()}},
+                    index));
   add(stopRemedy(facts, index, fmt::format("Take it out until {} is repaired", host)));
   return steps;
 }

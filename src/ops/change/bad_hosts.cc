@@ -13,7 +13,8 @@ Result<HostErrors> findUnfitHosts(Operation& operation, const WantedService& wan
                                   const SeenPlacement& placement, Error error) {
   const Intent& intent = placement.intent;
   const std::vector<HostConnection*> targets = targetHosts(operation, intent);
-  if (!mayLeaveOut(error, true, true) || (!intent.only_adds && (intent.isMove() || targets.size() < 2)))
+  if (!mayLeaveOut(error, true, true) ||
+      (!intent.only_adds && (intent.isMove() || targets.size() < 2)))
     return fail(error);
   const Result<Snapshot> snapshot = observeService(operation, wanted.service, intent.hosts);
   if (!snapshot) return fail(error);

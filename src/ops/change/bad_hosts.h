@@ -7,7 +7,8 @@
 namespace cctl::ops {
 
 // After a push has ended in `error`: pushes to each host alone, and returns those that fail. If the
-// rollout may not go on without them, it fails with `error`, and with the option that would allow it.
+// rollout may not go on without them, it fails with `error`, and with the option that would allow
+// it.
 [[nodiscard]] Result<HostErrors> findUnfitHosts(Operation& operation, const WantedService& wanted,
                                                 const SeenPlacement& placement, Error error);
 

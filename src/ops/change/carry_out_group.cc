@@ -230,8 +230,7 @@ Result<std::vector<Planned>> decideUnderLock(GroupRun& run, const Seen& seen) {
 
 // Runs `check` on each new rendering, and then pre_deploy. Returns their failures.
 Result<std::vector<InstanceFailure>> runCommandsBefore(const WantedService& wanted,
-                                                       Planned& planned,
-                                                       const Effects& effects) {
+                                                       Planned& planned, const Effects& effects) {
   const Intent& intent = planned.intent;
   std::vector<InstanceFailure> failures;
   // If nothing runs, the shim's own check before each start comes early enough. A new user cannot
@@ -309,10 +308,12 @@ void warnAfterRollout(Operation& operation, const WantedService& wanted, const P
 // Notes what serves now, and how to get round a host that may be at fault.
 void describeFailure(Operation& operation, const Planned& planned, DeployOutcome& outcome) {
   if (planned.intent.manifest().isJob()) return;
-  const auto peers = observePeers(operation, outcome.service, {outcome.skipped.begin(), outcome.skipped.end()});
+  const auto peers =
+      observePeers(operation, outcome.service, {outcome.skipped.begin(), outcome.skipped.end()});
   if (!peers) return;
   auto& serving = outcome.serving.emplace();
-  for (const InstanceId& id : peers->serving) ++serving[peers->snapshot.endpointOf(id.index)->version];
+  for (const InstanceId& id : peers->serving)
+    ++serving[peers->snapshot.endpointOf(id.index)->version];
   outcome.next = adviseOnFailures(planned, peers->snapshot, outcome.failures, !outcome.error);
 }
 

@@ -204,7 +204,8 @@ Result<Placement> withoutSurplus(Placer& p, const Desired& desired, const NewPla
     rules.preferred.insert(one.instance.index);
   CCTL_TRY(const Placement surplus, chooseSurplus(snapshot, rules));
   const Placement staying = instancesNotIn(usual.before, surplus);
-  if (const std::string text = crowdingAfter(usual.before, staying); !text.empty() && rules.must_leave.empty())
+  if (const std::string text = crowdingAfter(usual.before, staying);
+      !text.empty() && rules.must_leave.empty())
     p.operation.warnOnce(p.wanted.service.str(), text);
   return staying;
 }

@@ -35,7 +35,7 @@ enum class Goal {
 struct WantedService {
   ServiceName service{};
   Goal goal = Goal::kRollOut;
-  std::string action{};  // for the history
+  std::string action{};      // for the history
   bool is_of_apply = false;  // the history calls it a deploy if it names a version
   RolloutOptions options{};
 
@@ -75,7 +75,7 @@ struct WantedService {
   Placement approved{};                    // new instances go there if the rules allow it
   bool has_canary = true;                  // with `canary_only`; false: no instance changes
   bool requires_dependencies = false;      // otherwise one that is not deployed only causes advice
-  HostErrors unfit{};  // could not take the release; see plan/unfit_hosts.h
+  HostErrors unfit{};                      // could not take the release; see plan/unfit_hosts.h
 
   std::string retired{};  // for Goal::kNone: that it was, and what brings it back
   // Pure. Whether a plan stays within what the operator has seen.

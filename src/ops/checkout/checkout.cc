@@ -481,16 +481,18 @@ bool hasNewSecrets(Operation& operation, const ServiceName& service, const Secre
   return hasNewContent(operation, service, secrets);
 }
 
-std::map<std::string, std::string> findChangedValues(Operation& operation, const ServiceName& service,
-                                           WallTime since) {
+std::map<std::string, std::string> findChangedValues(Operation& operation,
+                                                     const ServiceName& service, WallTime since) {
   const auto entries_of = [&](const ServiceName& owner) {
     return readContentMemory(operation.registers, owner).value_or(ContentMemory()).entries;
   };
   std::map<std::string, std::string> changes;
-  const auto add = [&](const std::string& key, const std::string& name, const ContentHistory& known) {
+  const auto add = [&](const std::string& key, const std::string& name,
+                       const ContentHistory& known) {
     if (known.earlier.size() > 1 && known.at > since) changes[key] = changeText(name, known);
   };
-  for (const auto& [name, known] : entries_of(service)) add("secret." + name, "secret " + name, known);
+  for (const auto& [name, known] : entries_of(service))
+    add("secret." + name, "secret " + name, known);
   add("vars", "`vars` in cluster.yaml", entries_of({})[variablesEntryOf(service)]);
   return changes;
 }

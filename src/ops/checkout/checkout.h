@@ -108,8 +108,8 @@ bool hasNewSecrets(Operation& operation, const ServiceName& service, const Secre
 
 // Such a text for each of its secrets that has changed since then, and one for its variables.
 // The keys are "vars" and "secret.NAME".
-std::map<std::string, std::string> findChangedValues(Operation& operation, const ServiceName& service,
-                                           WallTime since);
+std::map<std::string, std::string> findChangedValues(Operation& operation,
+                                                     const ServiceName& service, WallTime since);
 
 // Such a text if a colleague has deployed the service from a manifest that this checkout's git
 // history has never had. Otherwise it is empty.

@@ -157,8 +157,8 @@ Result<void> startIfMissing(Operation& operation, Lease& lease, const Placed& wh
   CCTL_TRY(const Snapshot snapshot, observeService(operation, id.service, std::vector{where.host}));
   if (!snapshot.desired.placement.contains(id.index))
     return recordDataOwners(operation.registers, {where}, operation.runtime().wall());
-  if (snapshot.current(where.host, id.index) != nullptr ||
-      isStopped(snapshot.desired, id.index) || snapshot.desired.spec_digest.empty())
+  if (snapshot.current(where.host, id.index) != nullptr || isStopped(snapshot.desired, id.index) ||
+      snapshot.desired.spec_digest.empty())
     return {};
   CCTL_TRY(const PlanOutcome started, startRenewed(operation, lease, snapshot.desired, {where}));
   if (started.error) return fail(*started.error);

@@ -47,10 +47,12 @@ void reportKept(Operation& operation, const Desired& desired, const GoodSpec& ta
   const ServiceName application = operation.inventory().applicationOf(service);
   operation.warnOnce(
       application.str(),
-      fmt::format("a rollback does not undo {}{}; if that is the fault, correct it, and run 'clusterctl apply {}'",
-                  fmt::join(texts, ", or "),
-                  is_last ? "; the last rollout changed nothing else, so this goes back past it" : "",
-                  application));
+      fmt::format(
+          "a rollback does not undo {}{}; if that is the fault, correct it, and run 'clusterctl "
+          "apply {}'",
+          fmt::join(texts, ", or "),
+          is_last ? "; the last rollout changed nothing else, so this goes back past it" : "",
+          application));
 }
 
 }  // namespace cctl::ops

@@ -103,7 +103,7 @@ Result<void> checkAsResolved(const Desired& resolved, const Snapshot& now) {
 
 // The `bad` hosts keep their instances, and get no further ones.
 Result<Placement> placeAdded(Operation& operation, const Resizing& resizing,
- const std::set<HostName>& bad) {
+                             const std::set<HostName>& bad) {
   const Inventory& inventory = *resizing.deployed.inventory;
   const Placement before = placementOf(resizing.service(), resizing.desired);
   CCTL_TRY(const AllDesired all, readAllDesired(operation.registers));
@@ -144,7 +144,8 @@ Result<ScaleOutcome> grow(Operation& operation, const ScaleRequest& request,
   static_cast<ChangeOutcome&>(outcome) = done.front();
   outcome.held = done.front().plan.held;
   std::erase_if(outcome.added, [&](const Placed& one) {
-    return outcome.error || std::ranges::count(outcome.failures, one.instance, &InstanceFailure::id) > 0;
+    return outcome.error ||
+           std::ranges::count(outcome.failures, one.instance, &InstanceFailure::id) > 0;
   });
   return outcome;
 }
@@ -162,17 +163,20 @@ Result<Planned> planShrinking(Operation& operation, const ScaleRequest& request,
                 .limits = {.most_unreachable = kAnyNumber,
                            .tolerates_stale_views = request.skip_unreachable,
                            .budgeted = false}};
-  CCTL_TRY(intent.instances, chooseSurplus(snapshot, {resizing.manifest(),
-                                                      static_cast<size_t>(resizing.outcome.count), *clients}));
+  CCTL_TRY(intent.instances,
+           chooseSurplus(snapshot, {resizing.manifest(),
+                                    static_cast<size_t>(resizing.outcome.count), *clients}));
   for (const Placed& one : intent.instances)
     if (openChangeOf(snapshot.desired).isCanary(one.instance.index))
-      return fail(Code::kRefused, "{}: nothing was changed: {}", request.service,
-                  withRemedies("this would remove a waiting canary", forOpenChange(factsOf(snapshot))));
+      return fail(
+          Code::kRefused, "{}: nothing was changed: {}", request.service,
+          withRemedies("this would remove a waiting canary", forOpenChange(factsOf(snapshot))));
   CCTL_CHECK(checkMaySpare(snapshot, resizing.manifest(),
-                           dipOf(instancesOf(intent.instances), findServing(snapshot), "removing"), true,
-                           operation.allows_degraded));
+                           dipOf(instancesOf(intent.instances), findServing(snapshot), "removing"),
+                           true, operation.allows_degraded));
   const Placement before = placementOf(request.service, snapshot.desired);
-  if (const std::string text = crowdingAfter(before, instancesNotIn(before, intent.instances)); !text.empty())
+  if (const std::string text = crowdingAfter(before, instancesNotIn(before, intent.instances));
+      !text.empty())
     operation.warnOnce(request.service.str(), text);
   for (const auto& [id, host] : intent.instances) {
     if (snapshot.hosts.contains(host)) continue;
@@ -256,7 +260,8 @@ void growElsewhere(Operation& operation, const ScaleRequest& request, ScaleOutco
     if (bad.size() == known) break;
     const Result<ScaleOutcome> more = resize(operation, request, bad);
     if (!more) {
-      operation.events.warning(request.service.str(), "no other host was tried: " + more.error().message);
+      operation.events.warning(request.service.str(),
+                               "no other host was tried: " + more.error().message);
       break;
     }
     all.add(*more);
@@ -270,7 +275,9 @@ void growElsewhere(Operation& operation, const ScaleRequest& request, ScaleOutco
     all.error = {Code::kRolledBack, all.failures.front().text()};
   if (all.isShort()) return;
   for (const InstanceFailure& one : std::exchange(all.failures, {}))
-    operation.events.warning(one.host.str(), fmt::format("was passed over, because {} failed there: {}", one.id, one.problem));
+    operation.events.warning(
+        one.host.str(),
+        fmt::format("was passed over, because {} failed there: {}", one.id, one.problem));
   all.skipped.clear();
 }
 

@@ -95,9 +95,10 @@ struct OperationShared {
 
 // What a copy notes for itself. takeFindings() brings it back.
 struct OperationNotes {
-  // Hosts that have missed a push of endpoints. The command does not wait for them again before its end.
+  // Hosts that have missed a push of endpoints. The command does not wait for them again before its
+  // end.
   std::set<HostName> deaf{};
-  std::string remark{};  // follows the command in the journals of hosts
+  std::string remark{};                          // follows the command in the journals of hosts
   std::shared_ptr<const ServiceMap> deployed{};  // a cache; see rendering/deployed.h
   // Dependent services that this command starts later. Their running instances wait for that.
   std::set<ServiceName> starting{};

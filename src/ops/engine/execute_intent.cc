@@ -72,7 +72,8 @@ Result<void> compareInstances(Operation& operation, const Intent& intent,
 // first would still lose them.
 void leaveOutFullHosts(Operation& operation, Planned& planned) {
   const HostErrors full = findFullHosts(operation, planned.snapshot, hostsToChange(planned));
-  if (!full.empty() && hasOtherHost(planned.intent, planned.snapshot.desired, full)) leaveOut(full, planned);
+  if (!full.empty() && hasOtherHost(planned.intent, planned.snapshot.desired, full))
+    leaveOut(full, planned);
 }
 
 bool mayStopMembers(const Intent& intent, const Snapshot& snapshot) {
@@ -312,7 +313,8 @@ Result<Planned> planIntent(Operation& operation, Intent intent,
   Planned planned{std::move(intent), std::move(snapshot), std::move(plan)};
   if (planned.plan.is_recovery || planned.intent.skips_unfit) leaveOutFullHosts(operation, planned);
   for (const DisturbedWork& work : findDisturbedWork(planned.snapshot.generations(), planned.plan))
-    operation.warnOnce(work.where.instance.text(), disturbanceText(work, planned.intent.manifest()));
+    operation.warnOnce(work.where.instance.text(),
+                       disturbanceText(work, planned.intent.manifest()));
   if (planned.intent.isRollout()) return planned;  // it has the rest among its checks
   CCTL_CHECK(checkMembersAllow(planned));
   if (const std::string text = degradedWarning(planned); !text.empty())

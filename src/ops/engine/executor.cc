@@ -191,7 +191,8 @@ Result<void> executeWhenSpared(const Execution& run, const Wave& wave, AnswerWat
     if (!end) end.emplace(runtime, run.manifest().health.start_timeout);
     if (!shortfall->may_end || end->passed() || !run.limits.vetoable) {
       const std::string why =
-          shortfall->text + "; repeat the command once more instances serve, or add --allow-degraded";
+          shortfall->text +
+          "; repeat the command once more instances serve, or add --allow-degraded";
       if (run.limits.recovery && !servesAnywhere(progress, *run.limits.recovery))
         return fail(Code::kFailed, "{}", why);
       progress.spent = Error{run.limits.vetoable ? Code::kPartial : Code::kFailed, why};
@@ -316,7 +317,8 @@ void keepRepaired(const Execution& run, Progress& progress) {
   for (const Replica& one : replicasOf(peers->snapshot)) {
     if (!repaired.contains(one.id()) || !one.serves()) continue;
     const Running& started = progress.results.started.at(one.id());
-    if (started.host != one.endpoint->host || started.generation != one.status->generation) continue;
+    if (started.host != one.endpoint->host || started.generation != one.status->generation)
+      continue;
     progress.results.pinned.insert(one.id());
     progress.results.repaired.insert(one.id());
   }
@@ -364,10 +366,10 @@ void undo(const Execution& run, Progress& progress) {
   if (!interrupted && run.before_undo) run.before_undo(progress, *progress.error);
   keepRepaired(run, progress);
   const std::set<InstanceId>& repaired = progress.results.repaired;
-  run.operation.events.phase(fmt::format(
-      "{}rolling back {}{}", interrupted ? "interrupted: " : "",
-      undoesEverything(progress, run.limits) ? "all changes" : "the step in progress",
-      repaired.empty() ? "" : ", except for " + foldNames(repaired)));
+  run.operation.events.phase(
+      fmt::format("{}rolling back {}{}", interrupted ? "interrupted: " : "",
+                  undoesEverything(progress, run.limits) ? "all changes" : "the step in progress",
+                  repaired.empty() ? "" : ", except for " + foldNames(repaired)));
   const Plan plan = planUndo(progress, undoFrom(progress, run.limits));
   if (run.manifest().isReplicaSet()) return undoInTurns(run, plan, progress);
   const auto needs_peers = [&](const Wave& wave) { return keptByUndo(wave, progress) > 0; };

@@ -65,7 +65,8 @@ Result<PlanOutcome> renew(Operation& operation, Lease& lease, const Desired& des
   CCTL_CHECK(requireData(effects, planned));
   // An outdated instance that serves must not stop where its successor cannot start.
   if (findDeepestDip(planned.plan, findServing(planned.snapshot)))
-    if (const HostErrors full = findFullHosts(operation, planned.snapshot, intent.hosts); !full.empty())
+    if (const HostErrors full = findFullHosts(operation, planned.snapshot, intent.hosts);
+        !full.empty())
       return fail(full.begin()->second);
   PlanOutcome outcome =
       executeOrUndo({operation, lease, intent.setting, intent.limits}, planned.plan);

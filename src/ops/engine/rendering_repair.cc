@@ -82,9 +82,10 @@ void followBatch(const Execution& run, const Snapshot& snapshot, FollowProgress&
     });
   const auto batch =
       takeBatch(progress.pending, snapshot.desired, batchSize(snapshot, run.manifest(), action));
-  Result<void> done = why == Why::kRestored || run.operation.allows_degraded ? Result<void>()
-                                            : checkOthersServe(snapshot, run.manifest(), action,
-                                                               batch, progress.down);
+  Result<void> done =
+      why == Why::kRestored || run.operation.allows_degraded
+          ? Result<void>()
+          : checkOthersServe(snapshot, run.manifest(), action, batch, progress.down);
   if (done) done = runBatch(run, snapshot, action, batch, progress);
   for (const StaleInstance& one : batch)
     if (done && run.lease != nullptr) progress.cleared.insert(one.id.index);

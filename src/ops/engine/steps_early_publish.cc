@@ -68,7 +68,8 @@ void EarlyPublisher::publish(std::map<InstanceId, Running> ready) {
   appendTo(result_.published, step.items);
   Progress started;
   started.results.started = std::move(ready);
-  result_.error = perform({operation_, *run_.lease, run_.setting, bestEffort()}, step, started).error;
+  result_.error =
+      perform({operation_, *run_.lease, run_.setting, bestEffort()}, step, started).error;
 }
 
 void EarlyPublisher::finish(StepResult& result) {

@@ -86,7 +86,8 @@ StepResult perform(const Execution& run, const StopStep& step, const Progress& p
     }
     // A successor that serves already is worth more than the end of its predecessor.
     failure.is_renewed = !failure.unreachable && progress.results.started.contains(old.id);
-    (failure.is_renewed ? result.results.late_failures : result.results.failures).push_back(failure);
+    (failure.is_renewed ? result.results.late_failures : result.results.failures)
+        .push_back(failure);
   }
   if (const std::optional<Error> error = joinErrors(errors)) return {.error = error};
   return result;

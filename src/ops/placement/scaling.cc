@@ -12,8 +12,8 @@
 namespace cctl::ops {
 namespace {
 
-// Why each index must stay. An entry of `vars_for` beyond the manifest's count is for instances that
-// only a scale adds.
+// Why each index must stay. An entry of `vars_for` beyond the manifest's count is for instances
+// that only a scale adds.
 std::map<int, std::string> findNamedIndexes(const SurplusRules& rules) {
   std::map<int, std::string> named;
   for (const SelectedVars& entry : rules.manifest.vars_for)
@@ -23,7 +23,8 @@ std::map<int, std::string> findNamedIndexes(const SurplusRules& rules) {
   for (const auto& [client, manifest] : rules.clients)
     for (const ServiceLink& link : manifest.links)
       if (link.target == rules.manifest.service && link.instance)
-        named[*link.instance] = fmt::format("to which {} links; change and apply that link first", client);
+        named[*link.instance] =
+            fmt::format("to which {} links; change and apply that link first", client);
   return named;
 }
 
@@ -68,23 +69,25 @@ Result<Placement> chooseSurplus(const Snapshot& snapshot, const SurplusRules& ru
   const OpenChange open = openChangeOf(snapshot.desired);
   std::ranges::stable_sort(surplus, {}, [&](const Placed& one) {
     const int index = one.instance.index;
-    return std::tuple(!named.contains(index), !open.isCanary(index), rules.must_leave.contains(index),
-                      uselessnessOf(standingOf(snapshot, one)), rules.preferred.contains(index));
+    return std::tuple(!named.contains(index), !open.isCanary(index),
+                      rules.must_leave.contains(index), uselessnessOf(standingOf(snapshot, one)),
+                      rules.preferred.contains(index));
   });
-  surplus.erase(surplus.begin(),
-                surplus.begin() + static_cast<std::ptrdiff_t>(std::min(rules.count, surplus.size())));
+  surplus.erase(surplus.begin(), surplus.begin() + static_cast<std::ptrdiff_t>(
+                                                       std::min(rules.count, surplus.size())));
   std::ranges::sort(surplus);
   for (const auto& [id, host] : surplus)
     if (named.contains(id.index))
-      return fail(Code::kRefused, "{}: nothing was changed: this would remove {}, {}", id.service, id,
-                  named.at(id.index));
+      return fail(Code::kRefused, "{}: nothing was changed: this would remove {}, {}", id.service,
+                  id, named.at(id.index));
   return surplus;
 }
 
 std::string crowdingAfter(const Placement& before, const Placement& after) {
   const std::vector<HostName> used = hostsOf(after);
   if (used.size() == after.size() || used.size() == hostsOf(before).size()) return "";
-  return fmt::format("its {} will run on only {}", counted(after.size(), "instance"), foldNames(used));
+  return fmt::format("its {} will run on only {}", counted(after.size(), "instance"),
+                     foldNames(used));
 }
 
 }  // namespace cctl::ops

@@ -19,8 +19,8 @@ std::string whyNotScalable(const Inventory& inventory, const Manifest& manifest,
 
 struct SurplusRules {
   const Manifest& manifest;
-  size_t count = 0;           // of the instances that remain
-  const ServiceMap& clients;  // an instance that one of their links names stays
+  size_t count = 0;            // of the instances that remain
+  const ServiceMap& clients;   // an instance that one of their links names stays
   std::set<int> must_leave{};  // their hosts are no longer in the `place`
   std::set<int> preferred{};   // go first among equals; otherwise the highest do
 };

@@ -42,7 +42,8 @@ size_t batchSize(const Snapshot& snapshot, const Manifest& manifest, OnChange ac
 std::vector<StaleInstance> takeBatch(std::vector<StaleInstance>& pending, const Desired& desired,
                                      size_t size);
 // Fails if a restart would breach `upgrade.min_serving`, or if the batch has the last instance that
-// serves while others do not start, perhaps because of these very endpoints. A reload considers only those that it has seen go `down`.
+// serves while others do not start, perhaps because of these very endpoints. A reload considers
+// only those that it has seen go `down`.
 [[nodiscard]] Result<void> checkOthersServe(const Snapshot& snapshot, const Manifest& manifest,
                                             OnChange action,
                                             const std::vector<StaleInstance>& batch,

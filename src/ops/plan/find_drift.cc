@@ -334,9 +334,9 @@ void checkOrphans(const Facts& facts, Differences& found) {
       one.repaired =
           fmt::format("{} removed from {}: it is no longer placed", orphan.id, orphan.host);
     else
-      one.repaired = fmt::format(
-          "{} removed from {}: it {} on {}", orphan.id, orphan.host,
-          isStopped(facts.desired, orphan.id.index) ? "is stopped" : "runs", home->second);
+      one.repaired = fmt::format("{} removed from {}: it {} on {}", orphan.id, orphan.host,
+                                 isStopped(facts.desired, orphan.id.index) ? "is stopped" : "runs",
+                                 home->second);
   }
   for (const Endpoint& endpoint : snapshot.published) {
     if (isOpen(facts.desired) || facts.desired.placement.contains(endpoint.instance.index) ||

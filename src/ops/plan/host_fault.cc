@@ -27,14 +27,15 @@ Remedies adviseOnHost(const Planned& planned, const Snapshot& now, const Placeme
     (one.host == host ? serves : peer_serves) |= standing.hasClients();
   }
   if (there.empty()) return manifest.place.count && has_peer ? forBadSpareHost(host) : Remedies();
-  if (!has_peer || (serves && !peer_serves) || manifest.isReplicaSet()) return {};
+  if (!has_peer || (serves && !peer_serves)) return {};
   // Its other instances may have taken the change.
   if (is_recorded) there = failed;
   Remedies steps;
   for (const Placed& one : there)
-    steps.push_back(stopRemedy(facts, one.instance.index,
-                               is_recorded ? fmt::format("Take {} out until {} is repaired", one.instance, host)
-                                           : fmt::format("Leave {} on {} out of the next try", one.instance, host)));
+    steps.push_back(stopRemedy(
+        facts, one.instance.index,
+        is_recorded ? fmt::format("Take {} out until {} is repaired", one.instance, host)
+                    : fmt::format("Leave {} on {} out of the next try", one.instance, host)));
   return steps;
 }
 

@@ -166,7 +166,8 @@ Placement Intent::withData() const {
 
 Placement Intent::reachable() const {
   Placement rest = instances;
-  std::erase_if(rest, [this](const Placed& one) { return skips(one.host) || unfit.contains(one.host); });
+  std::erase_if(rest,
+                [this](const Placed& one) { return skips(one.host) || unfit.contains(one.host); });
   return rest;
 }
 
@@ -245,7 +246,9 @@ Result<void> checkMembersAllow(const Planned& planned) {
 
 // Instances on a host that was skipped keep a service reachable only if that host returns.
 Result<void> checkRemovalsSpare(const Planned& planned) {
-  const auto& [intent, snapshot, plan] = planned;
+  const Intent& intent = planned.intent;
+  const Snapshot& snapshot = planned.snapshot;
+  const Plan& plan = planned.plan;
   if (intent.action != Action::kDeploy || intent.instances.empty() || intent.manifest().isJob())
     return {};
   const Placement removed =

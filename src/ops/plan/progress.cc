@@ -76,7 +76,8 @@ Error errorAfterUndo(const Progress& progress, const Limits& limits) {
                         foldNames(kept), kept.size() == 1 ? "keeps" : "keep")};
   if (earlierWavesMustStay(progress, limits) && !isInterrupt(progress))
     return {Code::kPartial,
-            cause.message + "\nthe earlier batches stay, because those proxies may send clients to them"};
+            cause.message +
+                "\nthe earlier batches stay, because those proxies may send clients to them"};
   if (progress.results.is_marked && undoesEverything(progress, limits))
     return {Code::kPartial, cause.message + "\nthe request may be recorded; run it again"};
   return undoesEverything(progress, limits) ? Error{Code::kRolledBack, cause.message} : cause;

@@ -82,7 +82,7 @@ struct Results {
   std::vector<InstanceId> ended_runs{};  // jobs whose run was stopped before it had finished
   std::set<InstanceId> down{};           // no generation that clients knew runs
   std::set<InstanceId> pinned{};         // new generations that stay, because clients may use them
-  std::set<InstanceId> repaired{};  // those of `pinned` that serve, and were down before
+  std::set<InstanceId> repaired{};       // those of `pinned` that serve, and were down before
   std::vector<Error> undo_errors{};
   std::string shares{};    // of failed requests, if visitors have come
   bool is_marked = false;  // a MarkStep may have been recorded

@@ -44,7 +44,8 @@ std::optional<Error> whyGivingUp(const Progress& progress, const RecoveryBudget&
   std::set<HostName> blamed;
   for (const InstanceFailure& one : failures)
     if (!one.unreachable && !progress.before.down.contains(one.id)) blamed.insert(one.host);
-  const std::string first = std::ranges::min_element(failures, {}, &InstanceFailure::unreachable)->text();
+  const std::string first =
+      std::ranges::min_element(failures, {}, &InstanceFailure::unreachable)->text();
   if (blamesProgram(blamed.size(), hostsThatServe(progress, budget).size()))
     return Error{Code::kFailed, fmt::format("{} (it has failed on {})", first, foldNames(blamed))};
   if (!budget.may_fail_wholly && !servesAnywhere(progress, budget) &&

@@ -25,8 +25,8 @@ std::vector<HostName> hostsToChange(const Planned& planned) {
 // Additions need none, because `scale` places them again.
 bool hasOtherHost(const Intent& intent, const Desired& desired, const HostErrors& unfit) {
   return intent.only_adds || std::ranges::any_of(intent.reachable(), [&](const Placed& one) {
-    return !unfit.contains(one.host) && !isStopped(desired, one.instance.index);
-  });
+           return !unfit.contains(one.host) && !isStopped(desired, one.instance.index);
+         });
 }
 
 void leaveOut(const HostErrors& unfit, Planned& planned) {

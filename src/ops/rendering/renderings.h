@@ -18,7 +18,10 @@ namespace cctl::ops {
 bool seesTheSame(const protocol::GenerationSpec& a, const protocol::GenerationSpec& b);
 
 // How often the rendering of each placed instance changes if `of` has these endpoints in turn.
-[[nodiscard]] Result<std::vector<Result<size_t>>> countChanges(Operation& operation, const Manifest& manifest,
-    const Placement& placement, const ServiceName& of, const EndpointStages& stages);
+[[nodiscard]] Result<std::vector<Result<size_t>>> countChanges(Operation& operation,
+                                                               const Manifest& manifest,
+                                                               const Placement& placement,
+                                                               const ServiceName& of,
+                                                               const EndpointStages& stages);
 
 }  // namespace cctl::ops

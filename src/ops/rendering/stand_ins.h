@@ -6,9 +6,9 @@
 
 namespace cctl::ops {
 
-// The operation's inventory, with the deployed manifest of each service that it lacks. Their routes,
-// links and guards then count as they are deployed. It stays partial, so none of it takes effect or
-// goes to the masters. A manifest that cannot be fetched causes a warning.
+// The operation's inventory, with the deployed manifest of each service that it lacks. Their
+// routes, links and guards then count as they are deployed. It stays partial, so none of it takes
+// effect or goes to the masters. A manifest that cannot be fetched causes a warning.
 Inventory withDeployedStandIns(Operation& operation);
 
 }  // namespace cctl::ops

@@ -134,9 +134,8 @@ InstanceFailure runFailure(const Placed& where, std::string_view what,
           exit,           false};
 }
 
-std::vector<InstanceFailure> checkRenderings(const Effects& effects,
-                                                     const RunSetting& setting,
-                                                     const Placement& instances) {
+std::vector<InstanceFailure> checkRenderings(const Effects& effects, const RunSetting& setting,
+                                             const Placement& instances) {
   Operation& operation = effects.operation();
   std::vector<InstanceFailure> failures;
   if (!setting.manifest->check || instances.empty()) return failures;

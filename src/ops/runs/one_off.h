@@ -42,8 +42,7 @@ InstanceFailure runFailure(const Placed& where, std::string_view what,
 // Runs the manifest's `check` on the new rendering of each instance, and returns the failures. Run
 // it before a plan stops anything.
 // A failure has a `cause` if the check could not run.
-std::vector<InstanceFailure> checkRenderings(const Effects& effects,
-                                                                   const RunSetting& setting,
-                                                                   const Placement& instances);
+std::vector<InstanceFailure> checkRenderings(const Effects& effects, const RunSetting& setting,
+                                             const Placement& instances);
 
 }  // namespace cctl::ops

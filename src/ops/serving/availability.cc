@@ -178,19 +178,19 @@ std::optional<Shortfall> findShortfall(const Snapshot& snapshot, const Manifest&
   const auto returning =
       static_cast<size_t>(std::ranges::count_if(missingPeers(snapshot, dip), may_return));
   const int least = manifest.upgrade.min_serving;
-  return Shortfall{fmt::format("{} {} would leave {} serving{}{}", dip.verb, foldNames(dip.stopped),
-                               dip.left.empty() ? "no instance" : counted(dip.left.size(), "instance"),
-                               least > 0 ? fmt::format(" (upgrade.min_serving is {})", least) : "",
-                               missingPeersText(snapshot, dip)),
-                   dip.left.size() + returning >= keeps};
+  return Shortfall{
+      fmt::format("{} {} would leave {} serving{}{}", dip.verb, foldNames(dip.stopped),
+                  dip.left.empty() ? "no instance" : counted(dip.left.size(), "instance"),
+                  least > 0 ? fmt::format(" (upgrade.min_serving is {})", least) : "",
+                  missingPeersText(snapshot, dip)),
+      dip.left.size() + returning >= keeps};
 }
 
 Result<void> checkMaySpare(const Snapshot& snapshot, const Manifest& manifest, const Dip& dip,
                            bool is_lasting, bool allows_degraded) {
   const auto shortfall = findShortfall(snapshot, manifest, dip, leastServing(manifest, is_lasting));
   if (!shortfall || allows_degraded) return {};
-  return fail(Code::kRefused,
-              "{}: nothing was changed: {}; {}", snapshot.service, shortfall->text,
+  return fail(Code::kRefused, "{}: nothing was changed: {}; {}", snapshot.service, shortfall->text,
               adviceOnShortfall(snapshot.service));
 }
 

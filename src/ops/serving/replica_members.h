@@ -9,7 +9,7 @@ namespace cctl::ops {
 struct ReplicaSetMember {
   Placed where;
   std::optional<protocol::InstanceStatus> status{};
-  std::string trouble{};  // why it is not ready; empty: it is
+  std::string trouble{};    // why it is not ready; empty: it is
   bool is_stopped = false;  // by an operator
 
   bool isHealthy() const { return trouble.empty(); }

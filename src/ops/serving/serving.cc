@@ -38,9 +38,7 @@ bool serves(const protocol::InstanceStatus& status, std::string_view host,
          servingBehind(*endpoint, &status) == Serving::kServing;
 }
 
-bool Replica::isReady() const {
-  return Standing{.obstacle = obstacleOf(status)}.isReady();
-}
+bool Replica::isReady() const { return Standing{.obstacle = obstacleOf(status)}.isReady(); }
 
 std::vector<Replica> replicasOf(const Snapshot& snapshot) {
   std::vector<Replica> replicas;

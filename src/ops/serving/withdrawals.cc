@@ -19,8 +19,7 @@ using Replicas = std::vector<Replica>;
 // A drained instance counts as stopped.
 Replicas replicasInTraffic(const Snapshot& snapshot) {
   Replicas replicas = replicasOf(snapshot);
-  std::erase_if(replicas,
-                [](const Replica& one) { return isDrained(*one.endpoint); });
+  std::erase_if(replicas, [](const Replica& one) { return isDrained(*one.endpoint); });
   return replicas;
 }
 

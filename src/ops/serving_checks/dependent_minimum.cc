@@ -10,7 +10,8 @@
 namespace cctl::ops {
 namespace {
 
-std::vector<const Manifest*> restartingWithMinimum(const ServiceMap& services, const ServiceName& of) {
+std::vector<const Manifest*> restartingWithMinimum(const ServiceMap& services,
+                                                   const ServiceName& of) {
   std::vector<const Manifest*> found;
   for (const ServiceName& name : directDependants(services, of))
     if (const Manifest& manifest = services.at(name);
@@ -26,7 +27,8 @@ bool guardsServing(const Inventory& inventory, const Manifest& manifest) {
          !restartingWithMinimum(inventory.services, manifest.service).empty();
 }
 
-Result<std::vector<const Manifest*>> findGuardedRestarts(Operation& operation, const Planned& planned) {
+Result<std::vector<const Manifest*>> findGuardedRestarts(Operation& operation,
+                                                         const Planned& planned) {
   const ServiceName& service = planned.intent.service();
   std::vector<const Manifest*> restarting;
   if (planned.plan.empty() || planned.plan.before.value_or(ServiceState()).serving.empty())

@@ -12,7 +12,8 @@ HostErrors findFullHosts(Operation& operation, const Snapshot& snapshot,
   std::vector<HostName> suspects = hosts;
   std::erase_if(suspects, [&](const HostName& host) {
     const auto state = snapshot.hosts.find(host);
-    return state == snapshot.hosts.end() || state->second.disk_free.value_or(kLeastFree) >= kLeastFree;
+    return state == snapshot.hosts.end() ||
+           state->second.disk_free.value_or(kLeastFree) >= kLeastFree;
   });
   const auto exams =
       forEachOf<protocol::DoctorReply>(operation.fleet, suspects, [&](const HostName& host) {

@@ -89,7 +89,8 @@ Result<void> awaitEnoughServing(Operation& operation, const Manifest& manifest,
     CCTL_TRY(const ObservedPeers peers,
              observePeers(operation, manifest.service, {skipped.begin(), skipped.end()}));
     const Dip dip = dip_of(peers.serving);
-    const auto shortfall = findShortfall(peers.snapshot, manifest, dip, leastServing(manifest, false));
+    const auto shortfall =
+        findShortfall(peers.snapshot, manifest, dip, leastServing(manifest, false));
     if (!shortfall) return {};
     if (!shortfall->may_end || end.passed())
       return checkMaySpare(peers.snapshot, manifest, dip, false, false);
@@ -153,16 +154,19 @@ Result<void> requireMinServing(Operation& operation, const Planned& planned, Pat
   const Intent& intent = planned.intent;
   if (intent.allows_degraded) return {};
   const auto stops_any = [](const Wave& wave) { return !takenDownBy(wave).empty(); };
-  if (intent.manifest().upgrade.min_serving > 0 && std::ranges::any_of(planned.plan.waves, stops_any))
-    CCTL_CHECK(awaitEnoughServing(
-        operation, intent.manifest(), intent.limits.skipped, patience, [&](const auto& serving) {
-          return findDeepestDip(planned.plan, serving).value_or(Dip());
-        }));
+  if (intent.manifest().upgrade.min_serving > 0 &&
+      std::ranges::any_of(planned.plan.waves, stops_any))
+    CCTL_CHECK(awaitEnoughServing(operation, intent.manifest(), intent.limits.skipped, patience,
+                                  [&](const auto& serving) {
+                                    return findDeepestDip(planned.plan, serving).value_or(Dip());
+                                  }));
   CCTL_TRY(const std::vector<const Manifest*> dependents, findGuardedRestarts(operation, planned));
   for (const Manifest* manifest : dependents)
     CCTL_CHECK(awaitEnoughServing(operation, *manifest, intent.limits.skipped, patience,
                                   [](const std::set<InstanceId>& serving) {
-                                    return serving.empty() ? Dip() : dipOf({*serving.begin()}, serving, "for `on_change`, restarting");
+                                    return serving.empty() ? Dip()
+                                                           : dipOf({*serving.begin()}, serving,
+                                                                   "for `on_change`, restarting");
                                   }));
   return {};
 }

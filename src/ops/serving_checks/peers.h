@@ -15,7 +15,8 @@ struct ObservedPeers {
 };
 // All instances of the plan's service. It does not wait for hosts that the plan has given up.
 [[nodiscard]] Result<ObservedPeers> observePeers(const Execution& run, const Progress& progress);
-[[nodiscard]] Result<ObservedPeers> observePeers(const Operation& operation, const ServiceName& service,
+[[nodiscard]] Result<ObservedPeers> observePeers(const Operation& operation,
+                                                 const ServiceName& service,
                                                  const std::set<HostName>& given_up);
 
 // Nullopt if `keeps` others serve, or if none of `leaving` could. It asks few hosts if all is well.

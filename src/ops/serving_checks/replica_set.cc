@@ -25,7 +25,7 @@ bool areRolesSettled(const Members& members) {
 
 void shareLineageAmong(Operation& operation, const Members& members) {
   const std::optional<protocol::BackupLineage> lineage = lineageOfReplicaSet(members);
-  for (const auto& [where, status, trouble] : members) {
+  for (const auto& [where, status, trouble, is_stopped] : members) {
     if (!lineage || !trouble.empty() || !status->member || !status->backup ||
         status->backup->lineage == *lineage)
       continue;

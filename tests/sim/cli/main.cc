@@ -12,6 +12,7 @@
 
 #include "base/file.h"
 #include "sim/cli/scheduler.h"
+#include "sim/ops/serving_sweep.h"
 
 namespace cctl::opsim {
 namespace {
@@ -124,6 +125,12 @@ class Driver {
       host.powerOff();
     else if (what == "boot")
       host.boot(world_.wall(), world_.programs);
+    else if (what == "fill-disk")
+      fillDisk(host);
+    else if (what == "break-disk")
+      host.bad_disk = true;
+    else if (what == "upgrade-shim")
+      host.features = currentFeatures();
     else if (what == "kill-process")
       killProcess(host, request.at("pid"));
     else

@@ -423,7 +423,7 @@ class Handler {
     if (!host_.runs.contains(request.id)) return fail(Code::kNotFound, "no such run");
     RunResult result;
     result.end = RunEnd::kExited;
-    result.exit_status = request.id.starts_with(host_.failing_hook + "-") ? 1 : 0;
+    result.exit_status = host_.bad_disk || request.id.starts_with(host_.failing_hook + "-") ? 1 : 0;
     return result;
   }
 

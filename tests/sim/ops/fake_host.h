@@ -189,7 +189,7 @@ struct FakeHost {
   bool cut = false;
   bool frozen = false;  // its shim answers nothing
   bool disk_full = false;
-  bool bad_disk = false;  // every program crashes at its start
+  bool bad_disk = false;  // every program, check and hook crashes at its start
   bool shim_runs = true;
   bool shim_can_start = true;
   bool proxy_stuck = false;  // its views keep showing the previous endpoints

@@ -1,5 +1,7 @@
 #include "sim/ops/serving_sweep.h"
 
+#include "protocol/diagnostics.h"
+
 namespace cctl::opsim {
 namespace {
 
@@ -68,6 +70,17 @@ void putReplicated(World& world, const std::string& place, const std::string& po
 void breakDisk(World& world, FakeHost& host) {
   host.bad_disk = true;
   forEachProcess(host, [&](FakeGeneration& one) { host.killProcess(one, world.wall()); });
+}
+
+void fillDisk(FakeHost& host) {
+  host.disk_full = true;
+  host.disk_free = 0;
+  host.answerWith<protocol::DoctorRequest>(
+      [](const FakeHost& own, const protocol::DoctorRequest&) -> Result<protocol::DoctorReply> {
+        protocol::DoctorReply reply;
+        reply.disk_free = own.disk_free;
+        return reply;
+      });
 }
 
 void failChecks(World& world, FakeHost& host) {

@@ -11,6 +11,8 @@ void putReplicated(World& world, const std::string& place, const std::string& po
                    const std::string& upgrade = "");
 // The program of each instance on the host crashes, and cannot start again before World::heal().
 void breakDisk(World& world, FakeHost& host);
+// The host can write nothing, and says so when it is asked.
+void fillDisk(FakeHost& host);
 // The processes on the host have failed their readiness check three times, and go on failing it.
 void failChecks(World& world, FakeHost& host);
 Command allowingDegraded(Command command);
