@@ -20,8 +20,7 @@ Result<HostErrors> findUnfitHosts(Operation& operation, const WantedService& wan
   if (!snapshot) return fail(error);
   const bool is_recovery = isRecovery(*snapshot, intent);
   if (!mayLeaveOut(error, is_recovery, intent.skips_unfit)) {
-    if (mayLeaveOut(error, false, true))
-      error.message += "\nrepair that, or go on with the other hosts: add --skip-unreachable";
+    if (mayLeaveOut(error, false, true)) error.message += fmt::format("\n{}", kAdviceOnUnfitHost);
     return fail(error);
   }
   const std::string spec = intent.setting.spec();

@@ -43,16 +43,16 @@ void reportKept(Operation& operation, const Desired& desired, const GoodSpec& ta
   }
   for (const std::string& name : names)
     if (std::ranges::count(kept, name) == 0) kept.push_back(name);
-  if (texts.empty()) return;
   const ServiceName application = operation.inventory().applicationOf(service);
-  operation.warnOnce(
-      application.str(),
-      fmt::format(
-          "a rollback does not undo {}{}; if that is the fault, correct it, and run 'clusterctl "
-          "apply {}'",
-          fmt::join(texts, ", or "),
-          is_last ? "; the last rollout changed nothing else, so this goes back past it" : "",
-          application));
+  for (const std::string& text : texts)
+    operation.warnOnce(application.str(),
+                       fmt::format("a rollback does not undo {}; if that is the fault, correct it, "
+                                   "and run 'clusterctl apply {}'",
+                                   text, application));
+  if (is_last)
+    operation.warnOnce(
+        application.str(),
+        "the last rollout changed only what a rollback keeps, so this undoes the change before it");
 }
 
 }  // namespace cctl::ops

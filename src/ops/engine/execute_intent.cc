@@ -69,7 +69,7 @@ Result<void> compareInstances(Operation& operation, const Intent& intent,
 }
 
 // A full host usually has the earlier release, so no push has failed there. Stopping its instances
-// first would still lose them.
+// first would still lose them. checkMayLeaveOut() refuses a rollout that may not go on without it.
 void leaveOutFullHosts(Operation& operation, Planned& planned) {
   const HostErrors full = findFullHosts(operation, planned.snapshot, hostsToChange(planned));
   if (!full.empty() && hasOtherHost(planned.intent, planned.snapshot.desired, full))
@@ -311,7 +311,8 @@ Result<Planned> planIntent(Operation& operation, Intent intent,
   intent.allows_degraded = operation.allows_degraded;
   Plan plan = planChange(snapshot, intent);
   Planned planned{std::move(intent), std::move(snapshot), std::move(plan)};
-  if (planned.plan.is_recovery || planned.intent.skips_unfit) leaveOutFullHosts(operation, planned);
+  if (planned.plan.is_recovery || planned.intent.action == Action::kDeploy)
+    leaveOutFullHosts(operation, planned);
   for (const DisturbedWork& work : findDisturbedWork(planned.snapshot.generations(), planned.plan))
     operation.warnOnce(work.where.instance.text(),
                        disturbanceText(work, planned.intent.manifest()));

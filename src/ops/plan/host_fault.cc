@@ -27,7 +27,9 @@ Remedies adviseOnHost(const Planned& planned, const Snapshot& now, const Placeme
     (one.host == host ? serves : peer_serves) |= standing.hasClients();
   }
   if (there.empty()) return manifest.place.count && has_peer ? forBadSpareHost(host) : Remedies();
-  if (!has_peer || (serves && !peer_serves)) return {};
+  // If nothing serves although an instance is out already, a second bad host is unlikely.
+  const bool has_other_cause = serves || !stoppedIndexes(now.desired).empty();
+  if (!has_peer || (!peer_serves && has_other_cause)) return {};
   // Its other instances may have taken the change.
   if (is_recorded) there = failed;
   Remedies steps;
@@ -53,7 +55,8 @@ Remedies adviseOnFailures(const Planned& planned, const Snapshot& now,
     for (const auto& [host, failed] : by_host)
       appendTo(steps, adviseOnHost(planned, now, failed, is_recorded));
   steps.resize(std::min(steps.size(), kMostRemedies));
-  const bool blames_target = by_host.size() > 1 || hostsOf(planned.intent.instances).size() == 1;
+  const bool blames_target = by_host.size() > 1 || findServing(now).empty() ||
+                             hostsOf(planned.intent.instances).size() == 1;
   if (!is_recorded && planned.intent.is_rollback && blames_target)
     appendTo(steps, forBadRollbackTarget(factsOf(now, planned.intent.setting.inventory),
                                          planned.intent.setting.version));

@@ -13,8 +13,7 @@ bool mayLeaveOut(const Error& why, bool is_recovery, bool skips_unfit) {
 Result<void> checkMayLeaveOut(const Planned& planned) {
   for (const auto& [host, why] : planned.intent.unfit)
     if (!mayLeaveOut(why, planned.plan.is_recovery, planned.intent.skips_unfit))
-      return fail(why.code, "nothing was changed: {}\n--skip-unreachable goes on without {}",
-                  why.message, host);
+      return fail(why.code, "nothing was changed: {}\n{}", why.message, kAdviceOnUnfitHost);
   return {};
 }
 

@@ -8,6 +8,9 @@
 
 namespace cctl::ops {
 
+constexpr char kAdviceOnUnfitHost[] =
+    "repair that host, or go on with the others: add --skip-unreachable";
+
 // Whether a rollout may go on without a host that has answered with `why`.
 bool mayLeaveOut(const Error& why, bool is_recovery, bool skips_unfit);
 // Fails with the errors of its unfit hosts, unless it may go on without them.
