@@ -29,7 +29,7 @@ if(TARGET sudoku_core)
 endif()
 
 # __FILE__ is a relative path in some builds.
-set_source_files_properties(model/load_test.cc PROPERTIES COMPILE_DEFINITIONS
+set_source_files_properties(model/load_test.cc cli/command_record_test.cc PROPERTIES COMPILE_DEFINITIONS
                             CLUSTERCTL_SOURCE_DIR="${PROJECT_SOURCE_DIR}")
 
 # The tests themselves are never optimized, so __OPTIMIZE__ says nothing about the layer.

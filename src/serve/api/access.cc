@@ -1,5 +1,7 @@
 #include "serve/api/access.h"
 
+#include "serve/api/remote_command.h"
+
 namespace cctl::serve {
 namespace {
 
@@ -27,6 +29,19 @@ std::optional<std::string> refusalOfServices(const Principal& principal, const D
 }
 
 }  // namespace
+
+Demand demandOfCommand(const CommandReach& reach) {
+  Demand demand{reach.changes ? Access::kOperate : Access::kRead};
+  for (const Target& target : reach.targets)
+    if (!reach.moves) demand.services.push_back(target.service.str());
+  return demand;
+}
+
+Demand demandOfAction(const std::string& service, const std::string& action) {
+  static const std::set<std::string> kActionsInPlace = {"deploy", "rollback", "restart", "start",
+                                                        "stop"};
+  return kActionsInPlace.contains(action) ? Demand{Access::kOperate, {service}} : Demand();
+}
 
 std::optional<std::string> refusalOfDemand(const Principal& principal, const Demand& demand,
                                            const Inventory& inventory) {

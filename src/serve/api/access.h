@@ -22,6 +22,11 @@ struct Demand {
   std::vector<std::string> services{};
 };
 
+struct CommandReach;
+// Of a command line that a client has sent, and of a request to services/SERVICE/ACTION.
+Demand demandOfCommand(const CommandReach& reach);
+Demand demandOfAction(const std::string& service, const std::string& action);
+
 // Pure. Why the request is refused, or nullopt.
 std::optional<std::string> refusalOfDemand(const Principal& principal, const Demand& demand,
                                            const Inventory& inventory);

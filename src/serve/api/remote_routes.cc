@@ -124,9 +124,9 @@ Result<Demand> readPostedCommand(Call& call) {
   CCTL_TRY(const CommandReach reach, checkRemoteCommand(command.call));
   CCTL_TRY(const bool has_upload, body.hasMore());
   call.posted = std::make_shared<PostedCommand>(PostedCommand{command, reach, std::move(body)});
-  const Access access = reach.changes ? Access::kOperate : Access::kRead;
-  return Demand{has_upload ? Access::kUpload : access,
-                reach.moves ? std::vector<std::string>() : call.posted->services()};
+  Demand demand = demandOfCommand(reach);
+  if (has_upload) demand.access = Access::kUpload;
+  return demand;
 }
 
 Answer postCommand(const Call& call) {

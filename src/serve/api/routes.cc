@@ -69,8 +69,6 @@ std::span<const Route> allRoutes() {
 }
 
 Result<Demand> demandOf(const Route& route, Call& call) {
-  static const std::set<std::string> kActionsInPlace = {"deploy", "rollback", "restart", "start",
-                                                        "stop"};
   Demand demand{route.access};
   switch (route.scope) {
     case Scope::kCluster:
@@ -79,8 +77,7 @@ Result<Demand> demandOf(const Route& route, Call& call) {
       demand.services = {call.captures[0]};
       break;
     case Scope::kAction:
-      if (kActionsInPlace.contains(call.captures[1])) demand.services = {call.captures[0]};
-      break;
+      return demandOfAction(call.captures[0], call.captures[1]);
     case Scope::kFilter:
       if (call.parameters.has("service")) demand.services = {call.parameters.text("service")};
       break;

@@ -14,10 +14,7 @@ std::optional<Demand> demandOfStep(const NextStep& step) {
     (runsThroughMaster(call.words) ? call.operands : call.words).emplace_back(words[i]);
   const Result<CommandReach> reach = checkRemoteCommand(call);
   if (!reach || !step.do_first.empty()) return std::nullopt;
-  Demand demand{reach->changes ? Access::kOperate : Access::kRead};
-  for (const Target& target : reach->targets)
-    if (!reach->moves) demand.services.push_back(target.service.str());
-  return demand;
+  return demandOfCommand(*reach);
 }
 
 }  // namespace
