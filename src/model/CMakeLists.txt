@@ -1,5 +1,5 @@
 clusterctl_layer(model OPTIMIZE 1 DEPS base LINK ${YAML_CPP_ARCHIVE}
-                 UNITS "config parse render" "compose core place plan reference")
+                 UNITS "config parse render" "commands compose core place plan reference")
 target_include_directories(layer_model SYSTEM PRIVATE ${KAINJOW_INCLUDE} ${YAML_CPP_INCLUDE})
 # What the shim uses: together with others these would bring yaml-cpp and its streams into it.
 if(NOT CLUSTERCTL_SANITIZE)
