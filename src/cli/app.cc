@@ -13,6 +13,7 @@
 #include "cli/remote/token_session.h"
 #include "cli/terminal/output.h"
 #include "cli/version_option.h"
+#include "model/commands/command_row.h"
 #include "model/core/habits.h"
 #include "model/core/problem.h"
 #include "ops/artifacts/throttle.h"
@@ -65,11 +66,9 @@ struct Registered {
 };
 
 bool stopsInstances(const CLI::App& parent, const Command& command) {
-  static const std::set<std::string> kNames = {"deploy",  "rollback", "stop",        "restart",
-                                               "migrate", "drain",    "undrain",     "plan",
-                                               "apply",   "scale",    "data export", "data import"};
-  return kNames.contains(parent.get_parent() == nullptr ? command.name
-                                                        : parent.get_name() + " " + command.name);
+  const CommandRow* row = findCommandRow(
+      parent.get_parent() == nullptr ? command.name : parent.get_name() + " " + command.name);
+  return row != nullptr && row->stops_instances;
 }
 
 Run withAllowDegraded(CLI::App& app, Run run) {
