@@ -2,21 +2,11 @@
 
 #include <algorithm>
 
-#include "model/compose/words.h"
+#include "model/commands/command_row.h"
 #include "transport/shell_quote.h"
 
 namespace cctl::cli {
 namespace {
-
-// A new command counts as changing until it is listed here.
-bool changesNothing(const std::vector<std::string>& words) {
-  return words.front() == "completion" ||
-         compose::isOneOf(
-             words.back(),
-             "alerts clients cores data deps doctor events failover help history hosts "
-             "list lock logs members ping plan registry release resolve schema show "
-             "status token top tunnel validate verify version watch");
-}
 
 // Removes the option and its value, and returns that.
 std::string takeVersion(std::vector<std::string>& arguments,
@@ -34,7 +24,8 @@ std::string takeVersion(std::vector<std::string>& arguments,
 
 Result<void> checkVersionOption(const CommandShape& command, const ParsedLine& line,
                                 std::vector<std::string> arguments) {
-  if (line.words.empty() || changesNothing(line.words)) return {};
+  const CommandRow* row = findCommandRow(line.words);
+  if (row == nullptr || !row->changes) return {};
   const auto option = std::find_if(std::ranges::find(arguments, line.words.front()),
                                    arguments.end(), [](const std::string& word) {
                                      return word == "--version" || word.starts_with("--version=");
