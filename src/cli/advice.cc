@@ -9,6 +9,7 @@
 #include "cli/command.h"
 #include "cli/remote/dispatch.h"
 #include "cli/remote/token_session.h"
+#include "model/commands/command_row.h"
 #include "transport/shell_quote.h"
 
 namespace cctl::cli {
@@ -42,11 +43,9 @@ void markCommandsForSsh(std::string& text) {
 }  // namespace
 
 AdviceIn adviceInResultsOf(const std::string& command) {
-  static const std::set<std::string> records = {"history", "lock", "events", "clients"};
-  static const std::set<std::string> data = {"logs", "render",     "exec",   "run", "watch",
-                                             "help", "completion", "schema", "init"};
-  if (data.contains(command)) return AdviceIn::kNothing;
-  return records.contains(command) ? AdviceIn::kQuotes : AdviceIn::kAnything;
+  const CommandRow* row = findCommandRow(command);
+  if (row == nullptr || row->prints == CommandPrints::kText) return AdviceIn::kAnything;
+  return row->prints == CommandPrints::kRecords ? AdviceIn::kQuotes : AdviceIn::kNothing;
 }
 
 // The variable may have been set for this command alone, or -i may override it.
