@@ -7,21 +7,10 @@
 #include "cli/remote/remote_deploy.h"
 #include "cli/remote/remote_run.h"
 #include "cli/remote/token_session.h"
+#include "model/commands/command_row.h"
 
 namespace cctl::cli {
 namespace {
-
-bool needsOnlyStore(const std::string& command) {
-  return command == "release add" || command == "release sign" || command == "release list" ||
-         command == "release show";
-}
-
-bool contactsNoHost(const std::string& command) {
-  static const std::set<std::string> kCommands = {
-      "help", "version", "init", "validate", "hosts", "release verify", "release build"};
-  return kCommands.contains(command) || command.starts_with("completion") ||
-         needsOnlyStore(command);
-}
 
 serve::CommandCall callOfLine(const Context& context, const ParsedLine& line) {
   const Globals& globals = line.globals;
@@ -103,19 +92,22 @@ Result<void> checkServerOfInventory(Context& context) {
 }  // namespace
 
 bool worksWithToken(const std::vector<std::string>& words) {
-  const std::string command = fmt::format("{}", fmt::join(words, " "));
-  return contactsNoHost(command) || command == "release push" || serve::runsThroughMaster(words);
+  const CommandRow* row = findCommandRow(words);
+  return row != nullptr && (row->needs != CommandNeeds::kHosts ||
+                            std::ranges::count(commandsForTokens(), row->name) > 0);
 }
 
 Result<int> runWithServer(Context& context, const ParsedLine& line) {
   const std::string command = fmt::format("{}", fmt::join(line.words, " "));
-  if (needsOnlyStore(command)) context.doWithoutInventory();
-  if (contactsNoHost(command)) return line.run(context);
+  const CommandRow* row = findCommandRow(line.words);
+  const CommandNeeds needs = row != nullptr ? row->needs : CommandNeeds::kHosts;
+  if (needs == CommandNeeds::kOnlyStore) context.doWithoutInventory();
+  if (needs != CommandNeeds::kHosts) return line.run(context);
   if (!worksWithToken(line.words))
     return fail(Code::kUsage,
                 "'{}' needs SSH and an inventory; unset CLUSTERCTL_SERVER to run it. A master runs "
-                "{} and release push",
-                command, fmt::join(serve::remoteCommandNames(), ", "));
+                "{}",
+                command, fmt::join(commandsForTokens(), ", "));
   CCTL_TRY(const ServerLogin login, loginOfEnvironment());
   context.setRemote(std::shared_ptr<Remote>(
       new Remote{{login.urls, login.token, context.progress()}, callOfLine(context, line)}));

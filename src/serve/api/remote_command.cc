@@ -113,13 +113,6 @@ Json remoteCommandJson(const RemoteCommand& command) {
 
 }  // namespace
 
-std::vector<std::string_view> remoteCommandNames() {
-  std::vector<std::string_view> names;
-  names.reserve(kRemoteShapes.size());
-  for (const RemoteShape& shape : kRemoteShapes) names.push_back(shape.name);
-  return names;
-}
-
 bool runsThroughMaster(const std::vector<std::string>& words) {
   return findRemoteShape(words) != nullptr;
 }

@@ -17,7 +17,6 @@ struct CommandReach {
   bool moves = false;  // it places instances or takes them out, which no deploy token may do
 };
 
-std::vector<std::string_view> remoteCommandNames();
 bool runsThroughMaster(const std::vector<std::string>& words);
 // kUsage for a command, option or operand that is not on the list.
 [[nodiscard]] Result<CommandReach> checkRemoteCommand(const CommandCall& call);
