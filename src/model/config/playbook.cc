@@ -2,7 +2,8 @@
 
 #include <algorithm>
 
-#include "model/config/remote_options.h"
+#include "base/split.h"
+#include "model/commands/command_row.h"
 #include "model/core/signals.h"
 #include "model/parse/reader.h"
 #include "model/parse/schema.h"
@@ -94,51 +95,27 @@ struct Operation {
   bool needs_target = false;  // targets, or a host
 };
 
-const Key kSkip{"skip_unreachable", Kind::kFlag, false, true};
-
-Operation lifecycle(std::string_view name, bool asks) {
-  return {
-      name, {{"targets", Kind::kTargets}, {"host", Kind::kHost, false, true}, kSkip}, asks, true};
+Key operandKey(std::string_view operand) {
+  static const std::map<std::string_view, Kind> kKinds = {
+      {"signal", Kind::kSignal},   {"service", Kind::kService}, {"version", Kind::kVersion},
+      {"target", Kind::kTarget},   {"targets", Kind::kTargets}, {"host", Kind::kHost},
+      {"hosts", Kind::kHosts},     {"command", Kind::kCommand}};
+  const std::string_view name = operand.substr(0, operand.find('!'));
+  return {name, kKinds.at(name), operand.ends_with('!')};
 }
 
+// The value of each option that a step offers is a host.
 std::vector<Operation> makeOperations() {
-  const Key service{"service", Kind::kService};
-  const Key must_service{"service", Kind::kService, true};
-  std::vector<Operation> all = {
-      {"deploy", {must_service, {"version", Kind::kVersion, true}}},
-      {"rollback", {must_service, {"version", Kind::kVersion}}},
-      {"apply", {service, kSkip}, true},
-      lifecycle("start", false),
-      lifecycle("stop", true),
-      lifecycle("restart", false),
-      lifecycle("reload", false),
-      lifecycle("signal", false),
-      {"migrate",
-       {{"target", Kind::kTarget, true},
-        {"from", Kind::kHost, false, true},
-        {"to", Kind::kHost, false, true},
-        kSkip}},
-      {"drain",
-       {{"host", Kind::kHost, true},
-        {"stop", Kind::kFlag, false, true},
-        {"leave", Kind::kFlag, false, true},
-        {"keep_data", Kind::kFlag, false, true},
-        kSkip},
-       true},
-      {"undrain",
-       {{"host", Kind::kHost, true},
-        {"back", Kind::kFlag, false, true},
-        {"keep_data", Kind::kFlag, false, true}}},
-      {"verify", {service}},
-      {"sync", {}},
-      {"bootstrap", {{"hosts", Kind::kHosts}}},
-      {"exec", {{"hosts", Kind::kHosts, true}, {"command", Kind::kCommand, true}}},
-  };
-  for (Operation& operation : all) {
-    for (const std::string_view flag : deployFlagsOf(operation.name))
-      operation.keys.push_back({flag, Kind::kFlag, false, true});
-    if (operation.name == "signal")
-      operation.keys.insert(operation.keys.begin(), {"signal", Kind::kSignal, true});
+  std::vector<Operation> all;
+  for (const CommandRow& row : commandRows()) {
+    if (!row.isOn(Surface::kPlaybook)) continue;
+    Operation step{row.name, {}, row.playbook == PlayStepKind::kAskingStep};
+    for (const std::string_view operand : splitAt(row.playbook_operands, " "))
+      if (!operand.empty()) step.keys.push_back(operandKey(operand));
+    step.needs_target = std::ranges::count(step.keys, Kind::kTargets, &Key::kind) > 0;
+    for (const CommandOption& option : row.optionsOn(Surface::kPlaybook))
+      step.keys.push_back({option.key, option.has_value ? Kind::kHost : Kind::kFlag, false, true});
+    all.push_back(std::move(step));
   }
   return all;
 }
