@@ -1,43 +1,29 @@
 #include "serve/api/actions.h"
 
 #include <algorithm>
-#include <array>
 
-#include "model/config/remote_options.h"
+#include "base/split.h"
+#include "model/commands/command_row.h"
 
 namespace cctl::serve {
 namespace {
 
-struct ActionShape {
-  ActionSubject subject;
-  std::string_view name;
-  std::string_view
-      operands;  // the parameters that are no options; remoteOptionsOf() has the others
-};
-constexpr std::array<ActionShape, 15> kActionShapes = {{
-    {ActionSubject::kService, "deploy", "version "},
-    {ActionSubject::kService, "rollback", "version "},
-    {ActionSubject::kService, "restart", "index "},
-    {ActionSubject::kService, "start", "index "},
-    {ActionSubject::kService, "stop", "index "},
-    {ActionSubject::kService, "migrate", "index "},
-    {ActionSubject::kService, "scale", "count "},
-    {ActionSubject::kService, "drain", "index "},
-    {ActionSubject::kService, "undrain", "index "},
-    {ActionSubject::kHost, "drain", ""},
-    {ActionSubject::kHost, "undrain", ""},
-    {ActionSubject::kFailover, "pause", "duration "},
-    {ActionSubject::kFailover, "resume", ""},
-    {ActionSubject::kAlerts, "silence", "duration "},
-    {ActionSubject::kAlerts, "unsilence", "id "},
-}};
+// The last word of the row's name, or empty if the row has no action for this subject.
+std::string_view actionOf(const CommandRow& row, ActionSubject subject) {
+  if (!row.isOn(Surface::kApi)) return {};
+  if (subject == ActionSubject::kService) return row.api == ApiSubject::kOwnGroup ? "" : row.name;
+  if (subject == ActionSubject::kHost) return row.api == ApiSubject::kServiceOrHost ? row.name : "";
+  const std::string_view group = subject == ActionSubject::kAlerts ? "alerts " : "failover ";
+  return row.name.starts_with(group) ? row.name.substr(group.size()) : "";
+}
 
-Result<ActionShape> shapeOfAction(ActionSubject subject, const std::string& action) {
+Result<const CommandRow*> rowOfAction(ActionSubject subject, const std::string& action) {
   std::vector<std::string_view> names;
-  for (const ActionShape& shape : kActionShapes) {
-    if (shape.subject != subject) continue;
-    if (shape.name == action) return shape;
-    names.push_back(shape.name);
+  for (const CommandRow& row : commandRows()) {
+    const std::string_view name = actionOf(row, subject);
+    if (name.empty()) continue;
+    if (name == action) return &row;
+    names.push_back(name);
   }
   return fail(Code::kNotFound, "unknown action \"{}\"; expected one of {}", action,
               fmt::join(names, ", "));
@@ -71,10 +57,10 @@ Result<std::vector<std::string>> operandsOfSwitch(ActionSubject subject, const s
   return {};
 }
 
-Result<std::vector<std::string>> optionsOfAction(const std::vector<RemoteOption>& accepted,
+Result<std::vector<std::string>> optionsOfAction(const std::vector<CommandOption>& accepted,
                                                  const Parameters& parameters) {
   std::vector<std::string> options;
-  for (const RemoteOption& option : accepted) {
+  for (const CommandOption& option : accepted) {
     const std::string key(option.key);
     if (!parameters.has(key)) continue;
     if (!option.has_value) {
@@ -94,16 +80,14 @@ Result<std::vector<std::string>> optionsOfAction(const std::vector<RemoteOption>
 
 Result<CommandCall> commandForAction(ActionSubject subject, const std::string& name,
                                      const std::string& action, const Parameters& parameters) {
-  CCTL_TRY(const ActionShape shape, shapeOfAction(subject, action));
+  CCTL_TRY(const CommandRow* row, rowOfAction(subject, action));
   const bool is_switch = subject == ActionSubject::kFailover || subject == ActionSubject::kAlerts;
-  CommandCall command{{action}};
-  if (is_switch)
-    command.words.insert(command.words.begin(),
-                         subject == ActionSubject::kAlerts ? "alerts" : "failover");
-  const std::vector<RemoteOption> accepted =
-      remoteOptionsOf(fmt::format("{}", fmt::join(command.words, " ")), RemoteCaller::kApi);
-  std::string known(shape.operands);
-  for (const RemoteOption& option : accepted) known += fmt::format("{} ", option.key);
+  const std::vector<std::string_view> words = splitAt(row->name, " ");
+  CommandCall command{std::vector<std::string>(words.begin(), words.end())};
+  const std::vector<CommandOption> accepted = row->optionsOn(Surface::kApi);
+  const bool has_operand = subject != ActionSubject::kHost && !row->api_operand.empty();
+  std::string known = has_operand ? fmt::format("{} ", row->api_operand) : "";
+  for (const CommandOption& option : accepted) known += fmt::format("{} ", option.key);
   CCTL_CHECK(parameters.refuseOthers(known + "dry_run lock_wait idempotency_key wait"));
   // Without an index, the command would take the service's name for a host's.
   if (subject == ActionSubject::kService && action.ends_with("drain") && !parameters.has("index"))
