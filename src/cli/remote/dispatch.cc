@@ -67,7 +67,7 @@ Result<int> runThroughMaster(Context& context, const ParsedLine& line, Remote& r
   CCTL_TRY(const serve::CommandReach reach, serve::checkRemoteCommand(remote.call));
   if (std::ranges::count(line.options, "--follow") > 0)
     return followLogsThroughMaster(context, remote);
-  if (!reach.changes) return readThroughMaster(context, remote);
+  if (!reach.row->changes) return readThroughMaster(context, remote);
   if (line.globals.diff && line.words[0] != "restart")
     return fail(Code::kUsage, "--diff needs SSH, because a master shows no config files");
   CCTL_CHECK(context.lockWait());

@@ -31,22 +31,26 @@ std::optional<std::string> refusalOfServices(const Principal& principal, const D
 }  // namespace
 
 Demand demandOfCommand(const CommandReach& reach) {
-  Demand demand{reach.changes ? Access::kOperate : Access::kRead};
+  const LeastRole role = reach.row->role;
+  if (role == LeastRole::kNone) return {Access::kClosed};
+  Demand demand{role == LeastRole::kRead ? Access::kRead : Access::kOperate};
   for (const Target& target : reach.targets)
-    if (!reach.moves) demand.services.push_back(target.service.str());
+    if (role != LeastRole::kOperate) demand.services.push_back(target.service.str());
   return demand;
 }
 
+// The handler answers an unknown action with the list of known ones.
 Demand demandOfAction(const std::string& service, const std::string& action) {
-  static const std::set<std::string> kActionsInPlace = {"deploy", "rollback", "restart", "start",
-                                                        "stop"};
-  return kActionsInPlace.contains(action) ? Demand{Access::kOperate, {service}} : Demand();
+  const CommandRow* row = findCommandRow(action);
+  if (row == nullptr || !row->isOn(Surface::kApi)) return {Access::kOperate};
+  return demandOfCommand({row, {Target{ServiceName(service), std::nullopt}}});
 }
 
 std::optional<std::string> refusalOfDemand(const Principal& principal, const Demand& demand,
                                            const Inventory& inventory) {
   using enum ops::TokenRole;
   if (demand.access == Access::kAnyToken) return std::nullopt;
+  if (demand.access == Access::kClosed) return "no token may run this command";
   if (principal.role == kDeploy) return refusalOfServices(principal, demand, inventory);
   if (demand.access == Access::kRead ||
       (demand.access == Access::kOperate && principal.role == kOperate))

@@ -13,6 +13,7 @@ enum class Access {
   kRead,
   kOperate,
   kUpload,
+  kClosed,  // to every token
 };
 
 // What a request asks for.

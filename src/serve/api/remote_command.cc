@@ -1,14 +1,12 @@
 #include "serve/api/remote_command.h"
 
 #include <algorithm>
-#include <array>
 #include <nlohmann/json.hpp>
 
 #include "base/split.h"
 #include "base/stored_format.h"
 #include "base/typed_time.h"
 #include "model/config/master_service.h"
-#include "model/config/remote_options.h"
 #include "model/core/release_tree.h"
 
 namespace cctl::serve {
@@ -18,73 +16,34 @@ constexpr int kRemoteCommandFormat = 1;
 constexpr size_t kLongestRemoteCommand = 4'000;
 constexpr size_t kLongestCiJob = 500;
 
-enum class OperandShape {
-  kTarget,
-  kTargets,
-  kServiceAndVersion,
-  kServiceAndCount,
-  kSignalAndTargets,
-  kHostOrInstance
-};
-
-struct RemoteShape {
-  std::string_view name;
-  bool changes;
-  OperandShape operands;
-  bool moves = false;
-};
-
-// remoteOptionsOf() has their options.
-constexpr std::array<RemoteShape, 17> kRemoteShapes = {{
-    {"deploy", true, OperandShape::kServiceAndVersion},
-    {"rollback", true, OperandShape::kServiceAndVersion},
-    {"scale", true, OperandShape::kServiceAndCount, true},
-    {"start", true, OperandShape::kTargets},
-    {"stop", true, OperandShape::kTargets},
-    {"restart", true, OperandShape::kTargets},
-    {"signal", true, OperandShape::kSignalAndTargets},
-    {"migrate", true, OperandShape::kTarget, true},
-    {"drain", true, OperandShape::kHostOrInstance, true},
-    {"undrain", true, OperandShape::kHostOrInstance, true},
-    {"data backup", true, OperandShape::kTarget},
-    {"status", false, OperandShape::kTarget},
-    {"top", false, OperandShape::kTarget},
-    {"logs", false, OperandShape::kTarget},
-    {"events", false, OperandShape::kTarget},
-    {"resolve", false, OperandShape::kTarget},
-    {"history", false, OperandShape::kTarget},
-}};
-
-const RemoteShape* findRemoteShape(const std::vector<std::string>& words) {
-  for (const RemoteShape& shape : kRemoteShapes)
-    if (std::ranges::equal(words, splitAt(shape.name, " "))) return &shape;
-  return nullptr;
+const CommandRow* findRemoteRow(const std::vector<std::string>& words) {
+  const CommandRow* row = findCommandRow(words);
+  return row != nullptr && row->isOn(Surface::kRemote) ? row : nullptr;
 }
 
-Result<void> checkRemoteOption(const RemoteShape& shape, const std::string& option) {
+Result<void> checkRemoteOption(const CommandRow& row, const std::string& option) {
   const std::string name = option.substr(0, option.find('='));
-  if (std::ranges::none_of(remoteOptionsOf(shape.name, RemoteCaller::kCommandLine),
-                           [&](const RemoteOption& one) {
-                             return one.spelling() == name && one.has_value == (name != option);
-                           }))
-    return fail(Code::kUsage, "'{} {}' needs SSH, and does not work through a master", shape.name,
+  if (std::ranges::none_of(row.optionsOn(Surface::kRemote), [&](const CommandOption& one) {
+        return one.spelling() == name && one.has_value == (name != option);
+      }))
+    return fail(Code::kUsage, "'{} {}' needs SSH, and does not work through a master", row.name,
                 name);
   if (option.size() == name.size() + 1) return fail(Code::kUsage, "{} is empty", name);
   return {};
 }
 
-Result<std::vector<Target>> targetsOfOperands(const RemoteShape& shape,
+Result<std::vector<Target>> targetsOfOperands(const CommandRow& row,
                                               std::vector<std::string> operands) {
-  if (shape.operands == OperandShape::kServiceAndVersion && operands.size() == 2) {
+  if (row.remote == RemoteOperands::kServiceAndVersion && operands.size() == 2) {
     CCTL_CHECK(parseVersion(operands.back()));
     operands.pop_back();
   }
-  if (shape.operands == OperandShape::kServiceAndCount && operands.size() == 2) operands.pop_back();
-  if (shape.operands == OperandShape::kSignalAndTargets && !operands.empty())
+  if (row.remote == RemoteOperands::kServiceAndCount && operands.size() == 2) operands.pop_back();
+  if (row.remote == RemoteOperands::kSignalAndTargets && !operands.empty())
     operands.erase(operands.begin());
-  else if (shape.operands != OperandShape::kTargets && operands.size() > 1)
-    return fail(Code::kUsage, "{} has too many arguments", shape.name);
-  if (shape.operands == OperandShape::kHostOrInstance)
+  else if (row.remote != RemoteOperands::kTargets && operands.size() > 1)
+    return fail(Code::kUsage, "{} has too many arguments", row.name);
+  if (row.remote == RemoteOperands::kHostOrInstance)
     std::erase_if(operands, [](const auto& one) { return one.find('/') == std::string::npos; });
   std::vector<Target> targets;
   for (const std::string& operand : operands) {
@@ -114,30 +73,30 @@ Json remoteCommandJson(const RemoteCommand& command) {
 }  // namespace
 
 bool runsThroughMaster(const std::vector<std::string>& words) {
-  return findRemoteShape(words) != nullptr;
+  return findRemoteRow(words) != nullptr;
 }
 
 Result<CommandReach> checkRemoteCommand(const CommandCall& call) {
-  const RemoteShape* shape = findRemoteShape(call.words);
-  if (shape == nullptr)
+  const CommandRow* row = findRemoteRow(call.words);
+  if (row == nullptr)
     return fail(Code::kUsage, "'{}' needs SSH, and does not work through a master",
                 fmt::join(call.words, " "));
-  for (const std::string& option : call.options) CCTL_CHECK(checkRemoteOption(*shape, option));
+  for (const std::string& option : call.options) CCTL_CHECK(checkRemoteOption(*row, option));
   if (!call.settings.empty() &&
-      (shape->name != "deploy" || std::ranges::count(call.options, "--version-only") > 0))
+      (row->name != "deploy" || std::ranges::count(call.options, "--version-only") > 0))
     return fail(Code::kUsage, "only a deploy without --version-only takes settings");
   if (call.text().size() > kLongestRemoteCommand)
     return fail(Code::kUsage, "the command is longer than {} bytes", kLongestRemoteCommand);
   if (parseTypedDuration(call.lock_wait).value_or(Millis(0)) > kLongestLockWait)
     return fail(Code::kUsage, "--lock-wait: a master waits at most {}",
                 formatDuration(kLongestLockWait));
-  auto targets = targetsOfOperands(*shape, call.operands);
+  auto targets = targetsOfOperands(*row, call.operands);
   if (!targets) return fail(Code::kUsage, "{}", targets.error().message);
   const auto is_master = [](const Target& one) { return one.service.str() == kMasterService; };
-  if (shape->name == "stop" && std::ranges::any_of(*targets, is_master))
+  if (row->name == "stop" && std::ranges::any_of(*targets, is_master))
     return fail(Code::kUsage, "'stop {}' needs SSH, because no master could finish or undo it",
                 kMasterService);
-  return CommandReach{shape->changes, std::move(*targets), shape->moves};
+  return CommandReach{row, std::move(*targets)};
 }
 
 std::string encodeRemoteCommand(const RemoteCommand& command) {

@@ -1,6 +1,7 @@
 // A command line that a client sends to a master, and the list of what it may contain.
 #pragma once
 
+#include "model/commands/command_row.h"
 #include "serve/api/command_runner.h"
 
 namespace cctl::serve {
@@ -12,9 +13,8 @@ struct RemoteCommand {
 
 // What a valid command is about.
 struct CommandReach {
-  bool changes = false;  // or would, without --dry-run
+  const CommandRow* row = nullptr;
   std::vector<Target> targets{};
-  bool moves = false;  // it places instances or takes them out, which no deploy token may do
 };
 
 bool runsThroughMaster(const std::vector<std::string>& words);

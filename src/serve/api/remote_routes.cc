@@ -137,7 +137,7 @@ Answer postCommand(const Call& call) {
   command.reader = std::make_shared<Principal>(call.principal);
   CCTL_TRY(const bool has_upload, posted.rest.hasMore());
   if (has_upload) return streamDryRunOfUpload(call, command);
-  if (posted.reach.changes && !command.dry_run)
+  if (posted.reach.row->changes && !command.dry_run)
     return startOperation(call, {.command = command,
                                  .services = posted.services(),
                                  .token = call.principal.name,

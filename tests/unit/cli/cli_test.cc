@@ -4,7 +4,7 @@
 #include "cli/app.h"
 #include "cli/exit_codes.h"
 #include "cli/format/report.h"
-#include "model/config/remote_options.h"
+#include "model/commands/command_row.h"
 #include "model/core/habits.h"
 #include "serve/api/actions.h"
 #include "serve/api/remote_command.h"
@@ -201,9 +201,9 @@ TEST_CASE("the verbs of other tools get hints whose commands parse") {
 
 TEST_CASE("the API and remote commands take every flag of deploy and rollback") {
   for (const char* command : {"deploy", "rollback"})
-    for (const std::string_view flag : deployFlagsOf(command)) {
+    for (const CommandOption& flag : findCommandRow(command)->optionsOn(Surface::kPlaybook)) {
       serve::Parameters parameters;
-      REQUIRE(parameters.add(std::string(flag), "true"));
+      REQUIRE(parameters.add(std::string(flag.key), "true"));
       const auto call =
           serve::commandForAction(serve::ActionSubject::kService, "web", command, parameters)
               .value();

@@ -2,6 +2,8 @@
 
 #include "cli/app.h"
 #include "model/commands/command_row.h"
+#include "serve/api/access.h"
+#include "serve/api/remote_command.h"
 
 namespace cctl::cli {
 namespace {
@@ -31,6 +33,33 @@ TEST_CASE("commands: each has one row, and each option of a row exists") {
                                           }),
                       option.key);
   }
+}
+
+TEST_CASE("commands: a new row is refused for every token until it names a role") {
+  Inventory inventory;
+  inventory.services[ServiceName("web")].service = ServiceName("web");
+  const auto allowed_roles = [&](const CommandRow& row) {
+    std::vector<ops::TokenRole> roles;
+    for (const ops::TokenRole role :
+         {ops::TokenRole::kRead, ops::TokenRole::kDeploy, ops::TokenRole::kOperate}) {
+      serve::Principal token{"token", role};
+      token.limits.services = {"web"};
+      const serve::Demand demand = serve::demandOfCommand({&row, {parseTarget("web").value()}});
+      if (!serve::refusalOfDemand(token, demand, inventory)) roles.push_back(role);
+    }
+    return roles;
+  };
+  CommandRow row{.name = "defragment"};
+  for (const Surface surface : {Surface::kRemote, Surface::kApi, Surface::kPlaybook})
+    CHECK_FALSE(row.isOn(surface));
+  row.remote = RemoteOperands::kTarget;
+  row.api = ApiSubject::kService;
+  CHECK_FALSE(row.isOn(Surface::kRemote));
+  CHECK_FALSE(row.isOn(Surface::kApi));
+  CHECK(allowed_roles(row).empty());
+  row.role = LeastRole::kOperate;
+  CHECK(row.isOn(Surface::kRemote));
+  CHECK(allowed_roles(row) == std::vector{ops::TokenRole::kOperate});
 }
 
 }  // namespace
