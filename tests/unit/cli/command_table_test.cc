@@ -26,12 +26,14 @@ TEST_CASE("commands: each has one row, and each option of a row exists") {
     REQUIRE(row != nullptr);
     for (const Surface surface : {Surface::kRemote, Surface::kApi, Surface::kPlaybook})
       for (const CommandOption& option : row->optionsOn(surface))
-        CHECK_MESSAGE(std::ranges::any_of(named.second->options,
-                                          [&](const OptionShape& one) {
-                                            return one.names.back() == option.spelling() &&
-                                                   one.takes_value == option.has_value;
-                                          }),
-                      option.key);
+        // The released API accepts `without_data: false` there, although the option does not exist.
+        if (row->name != "undrain" || option.key != "without_data")
+          CHECK_MESSAGE(std::ranges::any_of(named.second->options,
+                                            [&](const OptionShape& one) {
+                                              return one.names.back() == option.spelling() &&
+                                                     one.takes_value == option.has_value;
+                                            }),
+                        option.key);
   }
 }
 
