@@ -79,6 +79,10 @@ Result<void> checkMatchers(Context& context, const serve::Silence& silence) {
     return fail(Code::kUsage,
                 "--event: there is no event \"{}\"; see 'clusterctl help alerts silence'",
                 silence.event);
+  if (leaderEventFromName(silence.event) == LeaderEvent::kHeartbeat)
+    return fail(Code::kUsage,
+                "--event: a heartbeat cannot be silenced, because its absence raises the alarm; "
+                "pause the dead man's switch itself");
   if (!silence.host.empty()) CCTL_CHECK(inventory->host(silence.host));
   return silence.service.empty() ? Result<void>()
                                  : context.checkKnown(ServiceName(silence.service));

@@ -629,6 +629,7 @@ std::optional<serve::Capacity> capacityOf(Context& context, const StatusView& vi
   for (auto& [host, outcome] : capacity.critical) {
     std::erase_if(outcome.stuck, is_other);
     std::erase_if(outcome.overcommitted, is_other);
+    std::erase_if(outcome.without_failover, is_other);
   }
   std::erase_if(capacity.critical, [](const auto& one) { return one.second == LossOutcome(); });
   return capacity;
@@ -657,7 +658,7 @@ std::string hostsText(const WatchedView& view, const std::optional<serve::Capaci
   return (table.empty() ? "" : table.text(painter)) + errors;
 }
 
-// Without such a service no host is critical, though its loss would stop what it runs.
+// Without such a service, nobody expects the cluster to make up for a lost host.
 bool isAnyFailingOver(const ServiceMap& deployed, const std::optional<Target>& target) {
   return std::ranges::any_of(deployed, [&](const auto& one) {
     return one.second.failover && (!target || target->includes(one.first));

@@ -18,9 +18,11 @@ std::string hostLossText(const std::map<HostName, LossOutcome>& critical,
   for (const auto& [host, outcome] : critical) names.push_back(host.str());
   std::ranges::sort(names, naturalLess);
   constexpr size_t kMostLines = 10;
+  const bool is_only_room = std::ranges::all_of(
+      critical, [](const auto& one) { return one.second.without_failover.empty(); });
+  const std::string why = is_only_room ? ": the others lack room for " + instances : "";
   std::string text =
-      painter.paint(Style::kWarn, fmt::format("{} cannot be lost: the others lack room for {}",
-                                              foldNodeSet(names), instances)) +
+      painter.paint(Style::kWarn, fmt::format("{} cannot be lost{}", foldNodeSet(names), why)) +
       "\n";
   for (size_t i = 0; i < std::min(names.size(), kMostLines); ++i) {
     const LossOutcome& outcome = critical.at(HostName(names[i]));
@@ -30,6 +32,9 @@ std::string hostLossText(const std::map<HostName, LossOutcome>& critical,
     if (!outcome.overcommitted.empty())
       parts.push_back(fmt::format("{} would overcommit a host's memory",
                                   fmt::join(outcome.overcommitted, ", ")));
+    if (!outcome.without_failover.empty())
+      parts.push_back(fmt::format("{} would be down, for lack of `failover`",
+                                  fmt::join(outcome.without_failover, ", ")));
     text += fmt::format("  without {}: {}\n", names[i], fmt::join(parts, "; "));
   }
   if (names.size() > kMostLines)

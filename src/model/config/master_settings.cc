@@ -12,8 +12,8 @@ namespace {
 constexpr std::string_view kLeaderEventNames[] = {
     "crash",    "crash-loop", "unhealthy",      "refused", "host-down",
     "failover", "brake",      "quorum-at-risk", "disk",    "memory",
-    "cpu",      "deploy",     "deploy-failed",  "problem"};
-static_assert(std::size(kLeaderEventNames) == static_cast<size_t>(LeaderEvent::kProblem) + 1);
+    "cpu",      "deploy",     "deploy-failed",  "problem", "heartbeat"};
+static_assert(std::size(kLeaderEventNames) == static_cast<size_t>(LeaderEvent::kHeartbeat) + 1);
 
 }  // namespace
 

@@ -57,7 +57,8 @@ enum class LeaderEvent {
   kCpu,
   kDeploy,
   kDeployFailed,
-  kProblem,  // any current problem
+  kProblem,    // any current problem
+  kHeartbeat,  // every minute, for a dead man's switch
 };
 
 std::string_view leaderEventName(LeaderEvent event);  // "host-down"
@@ -73,6 +74,7 @@ struct AlertThreshold {
 struct WebhookTarget {
   TemplateText url{};     // may use {{secret.NAME}}: see model/render/secret_uses.h
   std::string ca_file{};  // empty: the system's certificates
+  TemplateText routing_key{};  // of PagerDuty; empty for other receivers. It may use secrets too
 };
 
 struct ExecTarget {

@@ -12,6 +12,7 @@
 #include "model/core/secrets.h"
 #include "model/core/utf8.h"
 #include "model/parse/check_templates.h"
+#include "model/parse/read_alerts.h"
 #include "model/parse/read_backup.h"
 #include "model/parse/read_guests.h"
 #include "model/parse/read_ingress.h"
@@ -326,6 +327,7 @@ void checkInventory(const Inventory& inventory, bool services_read, Problems& pr
   checkSecretVariables(inventory.secrets, variables, problems);
   checkCycles(inventory, problems);
   checkSharedPorts(inventory, warnings);
+  warnOfSecretsInAlertPrograms(inventory, warnings);
   if (!services_read) return;
   checkUnusedTemplates(inventory, warnings);
   for (const auto& [name, manifest] : inventory.services) {

@@ -7,10 +7,12 @@
 #include "model/parse/reader.h"
 #include "model/parse/schema.h"
 #include "model/render/secret_uses.h"
+#include "model/render/webhooks.h"
 
 namespace cctl {
 namespace {
 
+constexpr char kPagerDutyUrl[] = "https://events.pagerduty.com/v2/enqueue";
 constexpr size_t kMaxAlerts = 64;
 constexpr size_t kMaxAlertArguments = 64;
 constexpr int kMostAlertLines = 50;  // as many as an exit report has
@@ -29,7 +31,7 @@ std::optional<AlertOn> hostEventOf(LeaderEvent event) {
 Result<LeaderEvent> parseAlertEvent(std::string_view text) {
   if (const auto event = leaderEventFromName(text)) return *event;
   std::vector<std::string> names;
-  for (int i = 0; i <= static_cast<int>(LeaderEvent::kProblem); ++i)
+  for (int i = 0; i <= static_cast<int>(LeaderEvent::kHeartbeat); ++i)
     names.emplace_back(leaderEventName(static_cast<LeaderEvent>(i)));
   return fail(Code::kBadInput, "\"{}\" is not one of {}; {}", printable(text),
               fmt::join(names, ", "), spellingHint(text, names, "write one of these"));
@@ -89,6 +91,9 @@ class AlertReader {
       const auto event = readParsed(item, "alerts.on", parseAlertEvent, problems_);
       if (event && common_.on.insert(*event).second) events_.emplace_back(*event, item.where());
     }
+    if (common_.on.contains(LeaderEvent::kHeartbeat) && common_.on.size() > 1)
+      problems_.add(node.where(), "alerts.on: heartbeat cannot be combined with another event",
+                    "give it an entry of its own, with the URL of a dead man's switch");
     for (const LeaderEvent event : kThresholdEvents)
       if (common_.on.contains(event)) common_.thresholds[event] = AlertThreshold();
   }
@@ -176,15 +181,32 @@ class AlertReader {
     LeaderAlert& alert = inventory_.leader_alerts.emplace_back(common_);
     alert.target = std::move(target);
     alert.where = node.where();
+    if (alert.on.contains(LeaderEvent::kHeartbeat) && reachesPeople(alert))
+      problems_.add(node.where(),
+                    "alerts.on: heartbeat would notify a pager, a chat or a mailbox every minute",
+                    "send it to the webhook of a dead man's switch, or to `exec`");
   }
 
-  // URL or {url: URL, ca: FILE}
+  // A URL that is wholly a secret is unknown here. The master checks that one before it sends.
+  bool reachesPeople(const LeaderAlert& alert) const {
+    const auto* target = std::get_if<WebhookTarget>(&alert.target);
+    if (target == nullptr) return std::holds_alternative<EmailTarget>(alert.target);
+    SecretValues samples;
+    for (const auto& [name, source] : definedSecrets(inventory_, *target)) samples[name] = "1";
+    const Result<Webhook> webhook = renderWebhook(*target, samples);
+    return !target->routing_key.text.empty() || (webhook && webhook->kind() != WebhookKind::kPlain);
+  }
+
+  // URL or {url: URL, ca: FILE, routing_key: KEY}
   WebhookTarget readWebhook(const Node& node) {
     WebhookTarget target;
     const Node* url = &node;
     if (node.isMap()) {
       MapReader map(node, "cluster:alerts.webhook", problems_);
-      url = map.require("url", "`url: https://alerts.example.com/hook`");
+      const Node* key = map.find("routing_key");
+      url = key != nullptr ? map.find("url")
+                           : map.require("url", "`url: https://alerts.example.com/hook`");
+      if (key != nullptr) readRoutingKey(*key, target);
       if (const Node* ca = map.find("ca"))
         target.ca_file = readLocalPath(*ca, "alerts.webhook.ca", problems_).value_or("");
       map.finish();
@@ -196,23 +218,38 @@ class AlertReader {
     return target;
   }
 
+  void readRoutingKey(const Node& node, WebhookTarget& target) {
+    target.url = {kPagerDutyUrl, node.where()};
+    const auto text = readText(node, "alerts.webhook.routing_key", problems_);
+    if (!text) return;
+    target.routing_key = {*text, node.where()};
+    if (text->empty())
+      problems_.add(node.where(), "alerts.webhook.routing_key: the value is empty",
+                    "use the integration key of a PagerDuty service, or \"{{secret.NAME}}\"");
+    checkSecretsIn(target.routing_key, target);
+  }
+
+  void checkSecretsIn(const TemplateText& value, const WebhookTarget& target) {
+    checkTemplate(
+        value.text, value.where,
+        TemplateValue::Object{
+            {"secret", secretScope(placeholderSecrets(definedSecrets(inventory_, target)))}},
+        problems_);
+  }
+
   // A URL is not repeated in an error, because it often holds a token.
   void checkWebhookUrl(const WebhookTarget& target) {
     const auto& [text, where] = target.url;
     const bool templated = text.find("{{") != std::string::npos;
-    if (templated)
-      checkTemplate(
-          text, where,
-          TemplateValue::Object{
-              {"secret", secretScope(placeholderSecrets(definedSecrets(inventory_, target)))}},
-          problems_);
+    if (templated) checkSecretsIn(target.url, target);
+    const Result<Url> parsed = parseUrl(splitWebhookUrl(text).url);
     const bool plausible =
         text.starts_with("{{") || text.starts_with("http://") || text.starts_with("https://");
-    if (templated ? !plausible : !parseUrl(text))
+    if (templated ? !plausible : !parsed)
       problems_.add(where, "alerts.webhook: the value is not an http:// or https:// URL",
-                    "use a URL without spaces or a user name, or \"{{secret.NAME}}\"");
+                    "use a URL without spaces, or \"{{secret.NAME}}\"");
     else if (!target.ca_file.empty() &&
-             (templated ? text.starts_with("http://") : !parseUrl(text)->tls))
+             (templated ? text.starts_with("http://") : !parsed->tls))
       problems_.add(where, "alerts.webhook: ca is set, but the URL does not use TLS",
                     "use https://, or remove ca");
   }
@@ -265,6 +302,24 @@ void readAlerts(const Node& node, Inventory& inventory, Problems& problems) {
     return problems.add(node.where(), fmt::format("alerts: more than {}", kMaxAlerts),
                         "let one program tell the cases apart: it is given the event");
   for (const Node& item : node.items()) AlertReader(item, inventory, problems).read();
+}
+
+void warnOfSecretsInAlertPrograms(const Inventory& inventory, Problems& warnings) {
+  const Node* alerts = inventory.source.find("alerts");
+  if (alerts == nullptr) return;
+  for (const Node& entry : alerts->items())
+    for (const char* key : {"exec", "host_exec"}) {
+      const Node* program = entry.find(key);
+      if (program == nullptr) continue;
+      for (const Node& word : program->items())
+        if (namesSecret(word.text()))
+          warnings.add(word.where(),
+                       fmt::format("alerts.{}: the program gets this placeholder as literal text, "
+                                   "and not the secret",
+                                   key),
+                       "only `webhook` takes secrets, in `url` and `routing_key`; let the program "
+                       "read its secret from a file");
+    }
 }
 
 }  // namespace cctl

@@ -14,6 +14,8 @@ namespace cctl {
 struct LossOutcome {
   std::vector<InstanceId> stuck{};          // no host can take them
   std::vector<InstanceId> overcommitted{};  // their new host's memory would not cover its limits
+  // All instances of a service that has no `failover`. findCriticalHosts() leaves it empty.
+  std::vector<InstanceId> without_failover{};
   friend bool operator==(const LossOutcome&, const LossOutcome&) = default;
 };
 

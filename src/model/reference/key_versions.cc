@@ -9,6 +9,7 @@
 #include "model/render/render.h"
 #include "model/render/template_tags.h"
 #include "model/render/tmp_dir_use.h"
+#include "model/render/webhooks.h"
 
 namespace cctl {
 namespace {
@@ -103,6 +104,7 @@ constexpr EventVersion kEventVersions[] = {
     {LeaderEvent::kProblem, "alert event `problem`", "0.3.0"},
     {LeaderEvent::kDeploy, "alert event `deploy`", "0.5.0"},
     {LeaderEvent::kDeployFailed, "alert event `deploy-failed`", "0.5.0"},
+    {LeaderEvent::kHeartbeat, "alert event `heartbeat`", "0.11.0"},
 };
 
 // The first match of a path of the key reference, with each NAME filled in, or "".
@@ -161,8 +163,11 @@ VersionedUses versionedUsesOfCluster(const Inventory& inventory) {
   for (const LeaderAlert& rule : inventory.leader_alerts) {
     for (const EventVersion& one : kEventVersions)
       if (rule.on.contains(one.event)) uses.push_back({kClusterSubject, one.name, one.since});
-    if (const auto* webhook = std::get_if<WebhookTarget>(&rule.target))
-      addFilterUses(webhook->url.text, kClusterSubject, uses);
+    const auto* webhook = std::get_if<WebhookTarget>(&rule.target);
+    if (webhook == nullptr) continue;
+    addFilterUses(webhook->url.text, kClusterSubject, uses);
+    if (!splitWebhookUrl(webhook->url.text).credentials.empty())
+      uses.push_back({kClusterSubject, "credentials in a webhook's URL", "0.11.0"});
   }
   return uses;
 }

@@ -4,7 +4,6 @@
 #include <nlohmann/json.hpp>
 
 #include "base/append.h"
-#include "base/url.h"
 #include "model/render/member_uses.h"
 #include "model/render/repository.h"
 #include "model/render/template_tags.h"
@@ -72,7 +71,9 @@ SecretSources definedSecrets(const Inventory& inventory, const Manifest& manifes
 
 SecretSources definedSecrets(const Inventory& inventory, const WebhookTarget& target) {
   SecretSources defined = inventory.secret_sources;
-  if (inventory.secrets_from) addEntries(target.url.text, {*inventory.secrets_from}, defined);
+  if (inventory.secrets_from)
+    for (const TemplateText* text : {&target.url, &target.routing_key})
+      addEntries(text->text, {*inventory.secrets_from}, defined);
   return defined;
 }
 
@@ -80,7 +81,8 @@ SecretSources neededAlertSecrets(const Inventory& inventory) {
   SecretSources named;
   for (const LeaderAlert& alert : inventory.leader_alerts)
     if (const auto* webhook = std::get_if<WebhookTarget>(&alert.target))
-      addNamedSecrets(webhook->url.text, definedSecrets(inventory, *webhook), named);
+      for (const TemplateText* text : {&webhook->url, &webhook->routing_key})
+        addNamedSecrets(text->text, definedSecrets(inventory, *webhook), named);
   return named;
 }
 
@@ -88,15 +90,8 @@ TemplateValue secretScope(const SecretValues& values) {
   return TemplateValue::Object(values.begin(), values.end());
 }
 
-Result<std::string> renderWebhookUrl(const WebhookTarget& target, const SecretValues& values) {
-  Problems problems;
-  const TemplateContext scope = TemplateValue::Object{{"secret", secretScope(values)}};
-  std::string url = renderTemplate(target.url.text, target.url.where, scope, problems);
-  if (problems.empty() && !parseUrl(url))
-    problems.add(target.url.where, "alerts.webhook: the value is not an http:// or https:// URL",
-                 "check the secrets that it uses");
-  if (!problems.empty()) return fail(toError(problems.sorted()));
-  return url;
+bool namesSecret(std::string_view text) {
+  return !membersNamedIn({{std::string(text), {}}}, "secret").empty();
 }
 
 SecretValues placeholderSecrets(const SecretSources& sources) {

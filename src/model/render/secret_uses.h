@@ -14,16 +14,15 @@ namespace cctl {
 SecretSources neededSecrets(const Inventory& inventory, const Manifest& manifest,
                             DeployHooks deploy_hooks = DeployHooks::kInclude);
 
-// Every secret that the service or the URL may use. With `secrets_from`, that is any that it names.
+// Every secret that the service or the webhook may use. With `secrets_from`, that is any that it names.
 SecretSources definedSecrets(const Inventory& inventory, const Manifest& manifest);
 SecretSources definedSecrets(const Inventory& inventory, const WebhookTarget& target);
 
-// The secrets that the webhook URLs of the leader's alerts name.
+// The secrets that the webhooks of the leader's alerts name.
 SecretSources neededAlertSecrets(const Inventory& inventory);
 
-// kBadInput if a value is missing or the result is not an HTTP(S) URL. The error shows no value.
-[[nodiscard]] Result<std::string> renderWebhookUrl(const WebhookTarget& target,
-                                                   const SecretValues& values);
+// Whether the text has a tag such as {{secret.NAME}}.
+bool namesSecret(std::string_view text);
 
 // "(secret NAME)" for each source: for output that must not resolve anything.
 SecretValues placeholderSecrets(const SecretSources& sources);

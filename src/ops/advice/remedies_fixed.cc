@@ -41,6 +41,10 @@ NextStep stepOf(Remedy remedy, std::string_view subject) {
           .label = "Resume", .command = "clusterctl failover resume", .path = "failover/resume"};
     case Remedy::kSync:
       return commandStep("Repair it", "sync");
+    case Remedy::kUndrain:
+      return commandStep("Send clients to it again", fmt::format("undrain {}", subject));
+    case Remedy::kStoreSpec:
+      return commandStep("Deploy the inventory's manifest", fmt::format("apply {}", subject));
     case Remedy::kConfirmInstance:
       return commandStep("Confirm it", "sync");
     case Remedy::kRemoveService:

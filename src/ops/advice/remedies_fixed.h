@@ -29,6 +29,8 @@ enum class Remedy {
   kStartMasters,
   kResumeFailover,
   kSync,
+  kUndrain,
+  kStoreSpec,
   kConfirmInstance,
   kRemoveService,
   kFinishRetire,

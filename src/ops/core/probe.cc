@@ -13,6 +13,7 @@ constexpr Millis kFileCheck{60'000};
 Result<HostReport> probeHostStatus(HostConnection& host, const std::string& service,
                                    const CancelToken* cancel) {
   HostReport report;
+  report.address = host.published_address;
   const auto on_item = [&](const protocol::Frame& frame, ShimClient::Upload&) -> Result<void> {
     CCTL_TRY(auto status, protocol::decodeReply<protocol::InstanceStatus>(frame.payload));
     report.instances.push_back(std::move(status));
@@ -80,7 +81,7 @@ std::map<HostName, Result<HostReport>> probeAll(Operation& operation,
   for (const HostConnection* host : hosts) {
     if (is_covered && known->reports.contains(host->name))
       reports.emplace(host->name, known->reports.at(host->name).map([&](const HostReport& all) {
-        return HostReport{all.status, ofService(all.instances, ServiceName(service))};
+        return HostReport{all.status, ofService(all.instances, ServiceName(service)), all.address};
       }));
     else
       others.push_back(host->name);

@@ -12,6 +12,7 @@ namespace cctl::ops {
 struct HostReport {
   protocol::HostStatus status;
   std::vector<protocol::InstanceStatus> instances;
+  std::string address{};  // to publish for the host; empty: unknown
 };
 
 // ask(host), and once more when its shim was killed, or gave way to a newer one, while it was

@@ -16,6 +16,9 @@ std::string outageNote(const Inventory& inventory, const ServiceName& service,
                ? fmt::format("{}: moved to other hosts; see 'clusterctl history {}'", service,
                              service)
                : "";
+  if (loss.failure != nullptr && loss.is_certain && loss.moves_by_itself)
+    return fmt::format("{}: failover has failed, and is being retried: {}", fmt::join(lost, ", "),
+                       loss.failure->why);
   if (manifest != nullptr && manifest->failover && loss.is_certain && loss.moves_by_itself)
     return fmt::format("{}: failover is due {} after the last heartbeat", fmt::join(lost, ", "),
                        formatDuration(manifest->failover->after));
@@ -43,7 +46,7 @@ std::vector<Outage> describeOutages(const Inventory& inventory, const Supervisio
       outage.mark = mark->second;
     for (const auto& [service, desired] : services)
       if (std::string note = outageNote(inventory, service, inventory.findService(service), desired,
-                                        {host, outage.mark.has_value(), moves_by_itself});
+                                        {host, outage.mark.has_value(), moves_by_itself, findFailedFailover(supervision.obstacles, service.str(), host.str())});
           !note.empty())
         outage.notes.push_back(std::move(note));
     if (outage.mark || !outage.notes.empty()) outages.push_back(std::move(outage));

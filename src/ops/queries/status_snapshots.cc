@@ -40,7 +40,6 @@ void addRouteErrors(Operation& operation, const HostReports& reports, const Targ
 
 }  // namespace
 
-// Only a host's own session knows its address, so the published one is taken as right.
 Snapshot snapshotFrom(const WantedView& wanted, const HostReports& reports,
                       const ServiceName& service) {
   Snapshot snapshot;
@@ -55,9 +54,14 @@ Snapshot snapshotFrom(const WantedView& wanted, const HostReports& reports,
   for (const auto& [host, mark] : wanted.marks)
     if (mark.drained) snapshot.drained.insert(host);
   for (const auto& [host, report] : reports)
-    if (report) snapshot.hosts[host].instances = ofService(report->instances, service);
+    if (report) {
+      snapshot.hosts[host].address = report->address;
+      snapshot.hosts[host].instances = ofService(report->instances, service);
+    }
+  // Without the host's own address, the published one is taken as right.
   for (const Endpoint& one : snapshot.published)
-    if (snapshot.hosts.contains(one.host)) snapshot.hosts[one.host].address = one.address;
+    if (snapshot.hosts.contains(one.host) && snapshot.hosts[one.host].address.empty())
+      snapshot.hosts[one.host].address = one.address;
   return snapshot;
 }
 

@@ -144,13 +144,16 @@ std::string Supervision::brake(size_t host_count) const {
 Result<Supervision> readSupervision(registry::Registers& live) {
   CCTL_TRY(auto registers,
            registry::RegisterSnapshot::take(
-               live, {.keys = {kLeaderKey, kSwitchKey}, .prefixes = {std::string(kDownPrefix)}}));
+               live, {.keys = {kLeaderKey, kSwitchKey, kObstaclesKey}, .prefixes = {std::string(kDownPrefix)}}));
   Supervision all;
   CCTL_TRY(const protocol::RegisterValue leader, registers.read(kLeaderKey));
   CCTL_TRY(all.leader, decodeLeader(leader));
   all.has_leader = !all.leader.name.empty() && leader.age <= kLeaderLease;
   CCTL_TRY(all.failover, readFailoverSwitch(registers));
   if (leader.revision == 0) return all;  // only a leader marks hosts
+  if (all.has_leader) {
+    CCTL_TRY(all.obstacles, readObstacles(registers, all.leader.term));
+  }
   CCTL_TRY(const std::set<HostName> hosts, readDownHosts(registers));
   for (const HostName& host : hosts) {
     CCTL_TRY(const protocol::RegisterValue value, registers.read(downKey(host)));

@@ -6,6 +6,7 @@
 #include <string>
 
 #include "model/core/names.h"
+#include "ops/state/obstacles.h"
 #include "registry/register.h"
 
 namespace cctl::ops {
@@ -62,6 +63,7 @@ struct Supervision {
   std::map<HostName, DownMark> down{};
   FailoverSwitch failover{};
   std::set<HostName> drained{};  // read only if the brake might be on
+  Obstacles obstacles{};  // of the live leader
 
   std::string brake(size_t host_count) const;
 };

@@ -1,7 +1,11 @@
 #include "serve/alerts/alert.h"
 
+#include <algorithm>
+
 #include "base/stored_format.h"
+#include "model/core/utf8.h"
 #include "protocol/codec.h"
+#include "serve/alerts/deliveries.h"
 
 namespace cctl::serve {
 
@@ -11,6 +15,7 @@ concept Either = std::same_as<std::remove_const_t<T>, Struct>;
 struct StoredAlerts {
   int format = 1;
   AlertState state{};
+  bool records_acceptance = false;  // since 0.11.0
 };
 struct StoredSilences {
   int format = 1;
@@ -26,6 +31,8 @@ void describe(auto& field, Either<Alert> auto& alert) {
   field("at", alert.at);
   field.maybe("resolved", alert.resolved);
   field.maybe("lines", alert.lines);
+  field.maybe("critical", alert.critical);
+  field.maybe("had_other_severity", alert.had_other_severity);
 }
 
 void describe(auto& field, Either<OpenAlert> auto& open) {
@@ -36,12 +43,17 @@ void describe(auto& field, Either<OpenAlert> auto& open) {
   field.maybe("incident", open.incident);
   field.maybe("stable_after", open.stable_after);
   field.maybe("ended", open.ended);
-  field.maybe("critical", open.critical);
+  field.maybe("critical", open.alert.critical);  // where leaders up to 0.10.0 have it
+  field.maybe("message", open.message);
+  field.maybe("accepted", open.accepted);
 }
 
 void describe(auto& field, Either<PendingAlert> auto& pending) {
   field("alert", pending.alert);
   field("targets", pending.targets);
+  field.maybe("holders", pending.holders);
+  field.maybe("not_before", pending.not_before);
+  field.maybe("dropped", pending.dropped);
 }
 
 void describe(auto& field, Either<FailingTarget> auto& target) {
@@ -58,6 +70,7 @@ void describe(auto& field, Either<StoredAlerts> auto& stored) {
   field("open", stored.state.open);
   field("outbox", stored.state.outbox);
   field.maybe("failing", stored.state.failing);
+  field.maybe("records_acceptance", stored.records_acceptance);
 }
 
 void describe(auto& field, Either<Silence> auto& silence) {
@@ -97,12 +110,76 @@ Result<std::vector<Silence>> liveSilences(const protocol::RegisterValue& value, 
   return std::move(stored.silences);
 }
 
+// For the state of a leader up to 0.10.0. What has left its outbox was accepted, unless the target
+// has lost alerts.
+void inferAcceptance(AlertState& state) {
+  for (auto& [key, open] : state.open)
+    for (const std::string& target : open.notified)
+      if (!state.failing.contains(target) || state.failing.at(target).dropped == 0)
+        open.accepted[target] = open.alert.critical;
+  for (PendingAlert& pending : state.outbox)
+    if (pending.alert.resolved) pending.holders = pending.targets;
+  withdrawAcceptanceOfPending(state);
+}
+
+void dropLongTexts(AlertState& state) {
+  withdrawAcceptanceOfPending(state);
+  std::erase_if(state.outbox, [](const PendingAlert& one) {
+    return !one.alert.resolved && one.alert.event != kUndeliveredEvent;
+  });
+  for (PendingAlert& pending : state.outbox) pending.alert.text = printable(pending.alert.text);
+  for (auto& [key, open] : state.open) {
+    open.alert.text = printable(open.alert.text);
+    open.message.clear();
+  }
+}
+
+std::string encodeToFit(StoredAlerts stored) {
+  AlertState& state = stored.state;
+  std::string text;
+  const auto fits = [&] {
+    text = protocol::encodeFields(stored);
+    return text.size() <= kMostStateBytes;
+  };
+  if (fits()) return text;
+  for (PendingAlert& pending : state.outbox) pending.alert.lines.clear();
+  for (auto& [key, open] : state.open) open.alert.lines.clear();
+  for (size_t most = state.outbox.size(); !fits() && most > 0;) limitPastEvents(state, most /= 2);
+  if (text.size() > kMostStateBytes) dropLongTexts(state);
+  while (!fits() && !(state.open.empty() && state.outbox.empty())) {
+    state.open.erase(std::next(state.open.begin(), std::ssize(state.open) * 3 / 4),
+                     state.open.end());
+    state.outbox.resize(state.outbox.size() * 3 / 4);
+  }
+  return text;
+}
+
 }  // namespace
 
-Result<AlertState> readAlertState(registry::Registers& registers, WallTime now) {
+std::string_view Alert::severity() const {
+  if (critical) return "critical";
+  return event == "deploy" || event == "heartbeat" ? "info" : "warning";
+}
+
+bool Alert::isOneTimeEvent() const {
+  constexpr std::string_view kEvents[] = {"crash",         "refused", "failover",       "deploy",
+                                          "deploy-failed", "test",    kUndeliveredEvent};
+  return std::ranges::count(kEvents, event) > 0;
+}
+
+Alert OpenAlert::lastMessage() const {
+  Alert last = alert;
+  if (!message.empty()) last.text = message;
+  return last;
+}
+
+Result<AlertState> readAlertState(registry::Registers& registers, WallTime now,
+                                  uint64_t* revision) {
   CCTL_TRY(const protocol::RegisterValue value, registers.read(kAlertsKey));
+  if (revision != nullptr) *revision = value.revision;
   if (value.value.isNull()) return AlertState{now};
   CCTL_TRY(StoredAlerts stored, decodeStored<StoredAlerts>(value, kAlertsKey));
+  if (!stored.records_acceptance) inferAcceptance(stored.state);
   return std::move(stored.state);
 }
 
@@ -119,27 +196,11 @@ std::vector<AlertView> openAlertsOf(const AlertState& state) {
   return open;
 }
 
-Result<void> writeAlertState(registry::Registers& registers, AlertState state) {
-  StoredAlerts stored;
-  stored.state = std::move(state);
-  std::string text = protocol::encodeFields(stored);
-  auto& outbox = stored.state.outbox;
-  auto& open = stored.state.open;
-  if (text.size() > kMostStateBytes) {
-    for (PendingAlert& pending : outbox) pending.alert.lines.clear();
-    for (auto& [key, one] : open) one.alert.lines.clear();
-    text = protocol::encodeFields(stored);
-  }
-  while (text.size() > kMostStateBytes && !(outbox.empty() && open.empty())) {
-    if (outbox.empty())
-      open.erase(std::next(open.begin(), std::ssize(open) / 2), open.end());
-    else
-      outbox.resize(outbox.size() / 2);
-    text = protocol::encodeFields(stored);
-  }
-  CCTL_CHECK(registry::update(registers, kAlertsKey,
-                              [&](const auto&) -> Result<JsonText> { return JsonText{text}; }));
-  return {};
+Result<protocol::RegisterWriteReply> writeAlertState(registry::Registers& registers,
+                                                     AlertState state, uint64_t revision) {
+  return registers.write(
+      kAlertsKey, revision,
+      JsonText{encodeToFit({.state = std::move(state), .records_acceptance = true})});
 }
 
 bool Silence::covers(const Alert& alert, WallTime now) const {

@@ -19,6 +19,11 @@ struct Alert {
   WallTime at{};
   bool resolved = false;
   std::vector<std::string> lines{};  // the output before a crash; see alert_lines.h
+  bool critical = false;
+  bool had_other_severity = false;  // under which Alertmanager may still have it
+
+  std::string_view severity() const;  // "critical", "warning", or "info" for good news
+  bool isOneTimeEvent() const;        // such as a crash: no condition follows that could end
   bool operator==(const Alert&) const = default;
 };
 
@@ -26,19 +31,27 @@ struct Alert {
 struct OpenAlert {
   Alert alert{};                        // its text is a short summary
   std::string variant{};                // a change of it is reported again
-  std::vector<std::string> notified{};  // the targets that have got it
+  std::vector<std::string> notified{};  // the targets that should have it
   // Of a host: its instances that may fail over. Of an instance: itself.
   std::vector<std::string> instances{};
   std::string incident{};  // for which it has paged; see incidents.h
   Millis stable_after{0};  // it has been flapping, so it must stay away this long to be resolved
   std::optional<WallTime> ended{};  // when it last went away
-  bool critical = false;            // it has been reported as that
+  std::string message{};            // the whole text of its last message
+  // The targets that have accepted it, and whether as critical.
+  std::map<std::string, bool> accepted{};
+
+  Alert lastMessage() const;
   bool operator==(const OpenAlert&) const = default;
 };
 
 struct PendingAlert {
   Alert alert{};
   std::vector<std::string> targets{};  // that have not accepted it yet
+  // Of a message that resolves an alert: the targets that have accepted that alert.
+  std::vector<std::string> holders{};
+  WallTime not_before{};
+  int dropped = 0;  // of the event kUndeliveredEvent: the number of alerts that it reports
   bool operator==(const PendingAlert&) const = default;
 };
 
@@ -47,7 +60,7 @@ struct FailingTarget {
   std::string name{};
   std::string error{};
   WallTime since{};
-  int dropped = 0;  // alerts that it will never get
+  int dropped = 0;  // only leaders up to 0.10.0 set it
   bool operator==(const FailingTarget&) const = default;
 };
 
@@ -62,11 +75,15 @@ struct AlertState {
 };
 
 // The state of a cluster that never had alerts starts at `now`.
-[[nodiscard]] Result<AlertState> readAlertState(registry::Registers& registers, WallTime now);
+[[nodiscard]] Result<AlertState> readAlertState(registry::Registers& registers, WallTime now,
+                                                uint64_t* revision = nullptr);
 // With one view of the event kUndeliveredEvent for each failing target.
 std::vector<AlertView> openAlertsOf(const AlertState& state);
-// A state that exceeds a register loses its lines, the end of its outbox, and then open alerts.
-[[nodiscard]] Result<void> writeAlertState(registry::Registers& registers, AlertState state);
+// Writes only if the register still has that revision. A state that exceeds a register loses its
+// lines, its past events, its long texts, and only then open alerts.
+[[nodiscard]] Result<protocol::RegisterWriteReply> writeAlertState(registry::Registers& registers,
+                                                                   AlertState state,
+                                                                   uint64_t revision);
 
 // An empty matcher matches everything.
 struct Silence {

@@ -12,6 +12,8 @@ namespace cctl::serve {
 namespace {
 
 constexpr char kQuorumLost[] = "quorum-lost";
+// Ends the variant of a host, so that its alert is corrected once if it has promised a failover.
+constexpr char kFailoverFailed[] = ", failover failed";
 constexpr Millis kQuorumLostAfter{3'000};
 constexpr Millis kFirstQuorumWithin{15'000};  // after a master's start
 constexpr Millis kProblemAlertAfter{10'000};
@@ -111,49 +113,16 @@ std::string withRemedyLines(const std::string& text, const ops::Remedies& remedi
 
 }  // namespace
 
-void AlertLedger::adopt(AlertState stored) {
-  for (const PendingAlert& own : state.outbox)
-    if (std::none_of(stored.outbox.begin(), stored.outbox.end(),
-                     [&](const PendingAlert& one) { return one.alert == own.alert; }))
-      stored.outbox.push_back(own);
-  state = std::move(stored);
-}
-
-// A single failure is no problem. In place of dropped alerts, the target gets a notice, which is
-// tried until it arrives. The problem therefore ends soon after its cause.
-void AlertLedger::noteDelivery(const LeaderAlert& rule, const Result<void>& sent,
-                               const std::vector<Alert>& dropped, WallTime now) {
-  const std::string key = targetKey(rule);
-  if (sent) {
-    failed_once_.erase(key);
-    state.failing.erase(key);
-    return;
-  }
-  if (failed_once_.insert(key).second && dropped.empty()) return;
-  FailingTarget& target = state.failing.try_emplace(key, FailingTarget{.since = now}).first->second;
-  target.name = targetName(rule);
-  target.error = sent.error().message.substr(0, kLongestAlertText);
-  if (dropped.empty()) return;
-  const std::string id = stampedId(fmt::format("{}/{}", kUndeliveredEvent, key), target.since);
-  target.dropped +=
-      static_cast<int>(std::ssize(dropped) - std::ranges::count(dropped, id, &Alert::id));
-  std::erase_if(state.outbox, [&](const PendingAlert& one) { return one.alert.id == id; });
-  queue(
-      {id, kUndeliveredEvent, "", "",
-       fmt::format("{} could not be sent here since {}; see 'clusterctl status'",
-                   counted(static_cast<size_t>(target.dropped), "alert"), formatTime(target.since)),
-       now},
-      {key});
-}
-
 void AlertLedger::update(const AlertInput& input) {
   held_.clear();
+  const size_t first_new = state.outbox.size();
   for (const ClusterEvent& event : input.events) takeEvent(input, event);
   followInstances(input);
   followHosts(input);
   for (const auto& [name, host] : input.cluster.hosts) followThresholds(input, *host);
   followMembers(input);
   followProblems(input);
+  completeSeverities(first_new);
   resolveEnded(input);
   while (state.seen.size() > kMostSeen) {
     const auto oldest =
@@ -238,7 +207,7 @@ AlertLedger::Condition AlertLedger::conditionOfInstance(const AlertInput& input,
       input.now - open.alert.at >= delay && !isSilenced(input, open.alert)) {
     condition.pages_after = Millis(0);
     condition.incident = incident;
-  } else if (!open.incident.empty() && !is_critical && !open.critical) {
+  } else if (!open.incident.empty() && !is_critical && !open.alert.critical) {
     condition.incident = incident;  // a warning again, which must not hide the next outage
   }
   condition.critical = is_critical && (condition.incident == incident || open.incident == incident);
@@ -264,7 +233,7 @@ void AlertLedger::followHosts(const AlertInput& input) {
            .host = problem.host,
            .summary = fmt::format("{} {}", problem.host, problem.text.substr(0, cause)),
            .detail = detail,
-           .variant = std::string(hostStateName(*input.cluster.stateOf(problem.host))),
+           .variant = fmt::format("{}{}", hostStateName(*input.cluster.stateOf(problem.host)), problem.failover_has_failed || (lasts && state.open.at(key).variant.ends_with(kFailoverFailed)) ? kFailoverFailed : ""),
            .instances =
                lasts ? std::vector<std::string>() : movableInstances(input.cluster, problem.host),
            .pages_after = problem.takes_service_down ? Millis(0) : kPageEventAfter,
@@ -314,6 +283,7 @@ void AlertLedger::followProblems(const AlertInput& input) {
             {.event = LeaderEvent::kBrake,
              .summary = "the brake is on",
              .detail = ": " + input.cluster.master.brake,
+             .critical = true,
              .next = {problem.next.front()}});
   if (std::ranges::none_of(input.cluster.inventory->leader_alerts, [](const LeaderAlert& rule) {
         return rule.on.contains(LeaderEvent::kProblem);
@@ -426,6 +396,7 @@ void AlertLedger::watchQuorum(const AlertInput& input) {
            .summary = fmt::format("master {} reaches no quorum of the registry", master.name),
            .detail = "; services keep running, but it detects and moves nothing",
            .pages_after = kPageEventAfter,
+           .critical = true,
            .next = {stepOf(Remedy::kSeeRegistry)}});
 }
 
@@ -436,15 +407,15 @@ bool AlertLedger::followSeverity(const AlertInput& input, const std::string& key
   OpenAlert& open = state.open.at(key);
   WallTime& last = last_critical_.try_emplace(key, input.now).first->second;
   if (!condition.critical) {
-    open.critical &= input.now - last < std::max(kStaysCriticalFor, flapTimeOf(open));
+    open.alert.critical &= input.now - last < std::max(kStaysCriticalFor, flapTimeOf(open));
     return false;
   }
   last = input.now;
-  if (isSilenced(input, open.alert) || std::exchange(open.critical, true)) return false;
+  if (isSilenced(input, open.alert) || std::exchange(open.alert.critical, true)) return false;
   if (condition.incident.empty()) return true;
   // Its first page needs no repetition, and one alert pages for a whole incident.
   return !open.incident.empty() && std::ranges::none_of(state.open, [&](const auto& other) {
-    return other.first != key && other.second.critical &&
+    return other.first != key && other.second.alert.critical &&
            other.second.incident == condition.incident;
   });
 }
@@ -463,7 +434,10 @@ void AlertLedger::raise(const AlertInput& input, const std::string& key,
                   input.now};
   }
   if (!condition.lines.empty()) open.alert.lines = condition.lines;
+  const bool was_critical = open.alert.critical;
   const bool turns_critical = followSeverity(input, key, condition) && !open.notified.empty();
+  open.alert.had_other_severity |=
+      open.alert.critical != was_critical && !open.notified.empty() && open.alert.at != input.now;
   if (!condition.incident.empty()) open.incident = condition.incident;
   if (is_new && flaps_until_.contains(flapKeyOf(key, open))) open.stable_after = flapTimeOf(open);
   if (std::exchange(open.ended, std::nullopt) || is_new) open.instances = condition.instances;
@@ -483,9 +457,20 @@ void AlertLedger::raise(const AlertInput& input, const std::string& key,
   alert.text += condition.detail;
   if (turns_critical) alert.text += "\n  it has become critical";
   alert.text = withRemedyLines(alert.text, condition.next);
+  open.message = alert.text.substr(0, kLongestAlertText);
   queue(alert, targets);
   std::erase_if(targets, has_it);
   appendTo(open.notified, targets);
+}
+
+// The alert of an instance is queued by its event, before its severity is known.
+void AlertLedger::completeSeverities(size_t first) {
+  for (size_t i = first; i < state.outbox.size(); ++i)
+    for (Alert& queued = state.outbox[i].alert; const auto& [key, open] : state.open)
+      if (open.alert.id == queued.id) {
+        queued.critical = open.alert.critical;
+        queued.had_other_severity = open.alert.had_other_severity;
+      }
 }
 
 void AlertLedger::resolveEnded(const AlertInput& input) {
@@ -509,7 +494,10 @@ void AlertLedger::resolve(const AlertInput& input, const std::string& key) {
   alert.resolved = true;
   alert.lines.clear();
   alert.at = input.now;
+  if (ended.mapped().notified.empty()) return;
   queue(alert, ended.mapped().notified);
+  for (const auto& [target, as_critical] : ended.mapped().accepted)
+    state.outbox.back().holders.push_back(target);
 }
 
 void AlertLedger::send(const AlertInput& input, const Alert& alert, LeaderEvent event) {
@@ -532,7 +520,6 @@ std::vector<std::string> AlertLedger::targetsOf(const AlertInput& input, const A
 
 void AlertLedger::queue(const Alert& alert, const std::vector<std::string>& targets) {
   if (targets.empty()) return;
-  if (state.outbox.size() >= kMostPending) state.outbox.erase(state.outbox.begin());
   state.outbox.push_back({alert, targets});
   state.outbox.back().alert.text.resize(std::min(alert.text.size(), kLongestAlertText));
 }

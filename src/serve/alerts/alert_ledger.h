@@ -19,18 +19,11 @@ struct AlertInput {
 class AlertLedger {
  public:
   static constexpr size_t kMostSeen = 500;
-  static constexpr size_t kMostPending = 5'000;
 
   // For the leader.
   void update(const AlertInput& input);
-  // For every master, because nobody leads without a quorum.
+  // For every master, in a ledger of its own, because nobody leads without a quorum.
   void watchQuorum(const AlertInput& input);
-  // Continues from the stored state, and keeps the alerts that this master has not delivered.
-  void adopt(AlertState stored);
-
-  // After each attempt to send to a target. `dropped` has the alerts that were given up.
-  void noteDelivery(const LeaderAlert& rule, const Result<void>& sent,
-                    const std::vector<Alert>& dropped, WallTime now);
 
   AlertState state;
 
@@ -66,6 +59,7 @@ class AlertLedger {
   void followMembers(const AlertInput& input);
   void raise(const AlertInput& input, const std::string& key, const Condition& condition);
   bool followSeverity(const AlertInput& input, const std::string& key, const Condition& condition);
+  void completeSeverities(size_t first);
   void resolveEnded(const AlertInput& input);
   void resolve(const AlertInput& input, const std::string& key);
   // None if the alert is silenced.
@@ -74,8 +68,7 @@ class AlertLedger {
   void send(const AlertInput& input, const Alert& alert, LeaderEvent event);
   void queue(const Alert& alert, const std::vector<std::string>& targets);
 
-  std::set<std::string> held_;         // open alerts that this update has confirmed or cannot judge
-  std::set<std::string> failed_once_;  // targets
+  std::set<std::string> held_;  // open alerts that this update has confirmed or cannot judge
   std::map<std::string, WallTime> above_since_;
   std::map<std::string, WallTime> problem_since_;  // by incident
   std::map<std::string, WallTime> flaps_until_;    // by incident, or else by the key of the alert

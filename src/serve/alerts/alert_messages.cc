@@ -4,28 +4,10 @@
 #include <nlohmann/json.hpp>
 
 #include "base/split.h"
-#include "base/url.h"
+#include "serve/alerts/pager_messages.h"
 
 namespace cctl::serve {
 namespace {
-
-enum class Chat { kNone, kSlack, kDiscord, kDiscordAsSlack, kTeams, kGoogle };
-
-// The older connectors of Teams, at webhook.office.com, show the standard message.
-Chat chatAt(const Url& url) {
-  const std::string host = "." + url.authority.host;
-  const auto is_in = [&](const std::string& domain) {
-    return host.ends_with("." + domain) || host.ends_with("." + domain + ".");
-  };
-  const std::string path = url.target.substr(0, url.target.find('?'));
-  if (is_in("discord.com") || is_in("discordapp.com"))
-    return path.ends_with("/slack") || path.ends_with("/slack/") ? Chat::kDiscordAsSlack
-                                                                 : Chat::kDiscord;
-  if (is_in("logic.azure.com") || is_in("logic.azure.us") || is_in("api.powerplatform.com"))
-    return Chat::kTeams;
-  if (is_in("chat.googleapis.com")) return Chat::kGoogle;
-  return is_in("hooks.slack.com") ? Chat::kSlack : Chat::kNone;
-}
 
 // Slack reads these three as markup, and a service's output must not be able to mention anybody.
 std::string escapedForSlack(const std::string& text) {
@@ -83,16 +65,16 @@ Json teamsAttachment(const std::string& text) {
           {"content", card}};
 }
 
-Json chatMessage(Chat chat, const std::string& cluster, std::span<const Alert> alerts) {
+Json chatMessage(WebhookKind chat, const std::string& cluster, std::span<const Alert> alerts) {
   const std::string text = messageText(cluster, alerts);
-  if (chat == Chat::kDiscord)
+  if (chat == WebhookKind::kDiscord)
     return {{"content", chatCodeBlock(text)}, {"allowed_mentions", {{"parse", Json::array()}}}};
-  if (chat == Chat::kGoogle) return {{"text", chatCodeBlock(withoutMentions(text, '<'))}};
+  if (chat == WebhookKind::kGoogleChat) return {{"text", chatCodeBlock(withoutMentions(text, '<'))}};
   Json message = alertMessage(cluster, alerts);
-  if (chat == Chat::kDiscordAsSlack)
+  if (chat == WebhookKind::kDiscordAsSlack)
     message["text"] = withoutMentions(message.at("text").get<std::string>(), '@');
   // A workflow that reads the standard keys has the same kind of URL as one that posts a card.
-  if (chat == Chat::kTeams) {
+  if (chat == WebhookKind::kTeams) {
     message["type"] = "message";
     message["attachments"] = Json::array({teamsAttachment(text)});
   }
@@ -100,20 +82,23 @@ Json chatMessage(Chat chat, const std::string& cluster, std::span<const Alert> a
 }
 
 // Slack and Discord count characters, of which a text has no more than bytes.
-bool fitsChat(Chat chat, const Json& message) {
+bool fitsChat(WebhookKind chat, const Json& message) {
   const auto length = [&](const char* key) { return message.at(key).get<std::string>().size(); };
   switch (chat) {
-    case Chat::kNone:
+    case WebhookKind::kPlain:
+    case WebhookKind::kTeamsConnector:
+    case WebhookKind::kAlertmanager:
+    case WebhookKind::kPagerDuty:
       break;
-    case Chat::kSlack:
+    case WebhookKind::kSlack:
       return length("text") <= 40'000;
-    case Chat::kDiscord:
+    case WebhookKind::kDiscord:
       return length("content") <= 2'000;
-    case Chat::kDiscordAsSlack:
+    case WebhookKind::kDiscordAsSlack:
       return length("text") <= 2'000;
-    case Chat::kTeams:
+    case WebhookKind::kTeams:
       return dumpJson(message).size() <= 28'000;
-    case Chat::kGoogle:
+    case WebhookKind::kGoogleChat:
       return dumpJson(message).size() <= 32'000;
   }
   return true;
@@ -139,6 +124,7 @@ Json alertMessage(const std::string& cluster, std::span<const Alert> alerts) {
     list.push_back({{"id", alert.id},
                     {"status", alert.resolved ? "resolved" : "firing"},
                     {"event", alert.event},
+                    {"severity", alert.severity()},
                     {"host", alert.host.empty() ? Json() : Json(alert.host)},
                     {"service", alert.service.empty() ? Json() : Json(alert.service)},
                     {"text", alert.text},
@@ -151,19 +137,24 @@ Json alertMessage(const std::string& cluster, std::span<const Alert> alerts) {
           {"alerts", list}};
 }
 
-WebhookPost webhookPost(const std::string& url, const std::string& cluster,
-                        std::span<const Alert> alerts) {
-  const Chat chat = chatAt(parseUrl(url).value_or(Url()));
+WebhookPost webhookPost(const Webhook& webhook, const std::string& cluster,
+                        std::span<const Alert> alerts, WallTime now) {
+  const std::string& url = webhook.url;
+  const WebhookKind kind = webhook.kind();
+  if (kind == WebhookKind::kAlertmanager)
+    return {url, dumpJson(alertmanagerMessage(cluster, alerts, now)), alerts.size()};
+  if (kind == WebhookKind::kPagerDuty)
+    return {url, dumpJson(pagerDutyEvent(cluster, webhook.routing_key, alerts.front())), 1};
   std::vector<Alert> taken(alerts.begin(), alerts.end());
-  const auto fits = [&] { return fitsChat(chat, chatMessage(chat, cluster, taken)); };
+  const auto fits = [&] { return fitsChat(kind, chatMessage(kind, cluster, taken)); };
   while (taken.size() > 1 && !fits()) taken.pop_back();
   while (!fits() && !taken.front().lines.empty())
     taken.front().lines.erase(taken.front().lines.begin());
   // Escapes can make even a single alert too long.
   while (!fits() && !taken.front().text.empty())
     taken.front().text.resize(taken.front().text.size() * 3 / 4);
-  return {.url = chat == Chat::kDiscord ? withConfirmation(url) : url,
-          .body = dumpJson(chatMessage(chat, cluster, taken)),
+  return {.url = kind == WebhookKind::kDiscord ? withConfirmation(url) : url,
+          .body = dumpJson(chatMessage(kind, cluster, taken)),
           .count = taken.size()};
 }
 

@@ -3,6 +3,7 @@
 
 #include <span>
 
+#include "model/render/webhooks.h"
 #include "serve/alerts/alert.h"
 
 namespace cctl::serve {
@@ -17,9 +18,9 @@ struct WebhookPost {
   std::string body;
   size_t count = 0;  // of the alerts in it
 };
-// The request that the service at `url` expects. It has the first alert, and as many of the
+// The request that the webhook's service expects. It has the first alert, and as many of the
 // following ones as that service accepts in one message.
-WebhookPost webhookPost(const std::string& url, const std::string& cluster,
-                        std::span<const Alert> alerts);
+WebhookPost webhookPost(const Webhook& webhook, const std::string& cluster,
+                        std::span<const Alert> alerts, WallTime now);
 
 }  // namespace cctl::serve

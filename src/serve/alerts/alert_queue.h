@@ -1,7 +1,16 @@
-// Decides when one target gets its next message, and when to give up. It does no I/O.
+// Decides when one target gets its next message, and which alerts are in it. It does no I/O.
+//
+// A target that is unavailable gets nothing until its backoff has passed. A target that refuses a
+// message may object to just one alert. The alerts of that message are therefore retried apart from
+// new ones, in ever smaller groups, and with a backoff of their own.
 #pragma once
 
-#include "serve/alerts/alert.h"
+#include <map>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "serve/alerts/alert_targets.h"
 
 namespace cctl::serve {
 
@@ -10,23 +19,52 @@ class AlertQueue {
   static constexpr Millis kGroupWait{1'000};
   static constexpr Millis kBetweenMessages{5'000};
   static constexpr size_t kMostPerMessage = 50;
-  static constexpr int kMostAttempts = 10;
 
-  explicit AlertQueue(std::string target) : target_(std::move(target)) {}
+  struct Offer {
+    std::vector<Alert> waiting{};
+    std::vector<Alert> repeated{};  // at intervals, although the target has accepted them
+    Millis repeat_every{0};
+    Millis between_messages = kBetweenMessages;
+  };
 
-  // The alerts to send now, oldest first. Empty until finish() has been called for the last ones.
-  std::vector<Alert> take(const std::vector<PendingAlert>& outbox, Millis now);
-  // Leaves all but the first `count` of the taken alerts for a later message.
-  void limitTo(size_t count) { sending_.resize(count); }
-  // Removes accepted alerts from the outbox. So does the last failed attempt, and returns true.
-  bool finish(std::vector<PendingAlert>& outbox, bool was_accepted, Millis now);
+  // Whether take() may return anything: no message is on its way, and no pause lasts.
+  bool isFree(Millis now) const { return !sending_ && now >= not_before_; }
+  // The alerts to send now. If there are any, finish() or abandon() must follow.
+  std::vector<Alert> take(Offer offer, Millis now);
+  // `sent` are the taken alerts that the message had room for.
+  void finish(const std::vector<Alert>& sent, const Delivery& delivery, Millis now);
+  void abandon() { sending_.reset(); }
+  void repeatAtOnce() { repetitions_ = {}; }
+
+  bool isRepeating() const { return sending_ == Lane::kRepeated; }
+  // A single failure is no problem.
+  bool keepsFailing() const { return failures_in_a_row_ >= 2; }
+  bool hasRefusedAlerts() const { return !refusals_.empty(); }
 
  private:
-  std::string target_;
-  std::vector<Alert> sending_;
-  std::optional<Millis> waiting_since_;
+  enum class Lane { kNew, kRefused, kRepeated };
+  struct Backoff {
+    Millis not_before{0};
+    Millis interval{0};
+    void fail(Millis now);
+  };
+
+  std::vector<Alert> leastRefused(std::vector<Alert> refused) const;
+  Backoff& backoffOf(Lane lane);
+
+  std::optional<Lane> sending_;
+  Lane last_lane_ = Lane::kNew;
+  Millis repeat_every_{0};
+  Millis between_messages_{0};
+  std::optional<Millis> waiting_since_;  // of the oldest new alert
   Millis not_before_{0};
-  int failures_ = 0;
+  Backoff outage_;
+  Backoff new_ones_;
+  Backoff retries_;
+  Backoff repetitions_;
+  std::map<std::string, int> refusals_;  // by the ID of the alert
+  size_t retry_group_ = kMostPerMessage;
+  int failures_in_a_row_ = 0;
 };
 
 }  // namespace cctl::serve

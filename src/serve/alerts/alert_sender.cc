@@ -4,9 +4,11 @@
 
 #include "base/append.h"
 #include "base/text.h"
+#include "model/core/utf8.h"
 #include "model/render/secret_uses.h"
 #include "serve/alerts/alert_lines.h"
-#include "serve/alerts/alert_targets.h"
+#include "serve/alerts/deliveries.h"
+#include "serve/alerts/pager_messages.h"
 
 namespace cctl::serve {
 namespace {
@@ -14,20 +16,40 @@ namespace {
 constexpr Millis kTurnEvery{250};
 constexpr Millis kReadAlertsEvery{3'000};  // by a master that does not lead
 constexpr Millis kReadHistoriesEvery{3'000};
+constexpr Millis kAlertHeartbeatEvery{60'000};
+constexpr Millis kBetweenPagerDutyEvents{500};  // each has only one alert
+constexpr size_t kMostPastEvents = 5'000;
+constexpr size_t kMostSendingThreads = 256;
+constexpr size_t kLongestTargetError = 1'000;
+
+Alert heartbeatAlert(const std::string& master, WallTime now) {
+  return {.id = fmt::format("heartbeat@{}", now.time_since_epoch().count()),
+          .event = std::string(leaderEventName(LeaderEvent::kHeartbeat)),
+          .text = fmt::format("master {} leads, and has a quorum", master),
+          .at = now};
+}
 
 }  // namespace
 
-AlertSender::AlertSender(ClusterAccess& cluster) : cluster_(cluster) {
-  ticker_ = ops::systemRuntime().every(kTurnEvery, [this] {
-    turn();
-    return true;
-  });
+AlertSender::AlertSender(ClusterAccess& cluster, MasterRuntime runtime, Deliver deliver)
+    : cluster_(cluster),
+      runtime_(std::move(runtime)),
+      deliver_(std::move(deliver)),
+      jobs_(runtime_.make_jobs({.most_threads = kMostSendingThreads,
+                                .log = [this](const std::string& line) { cluster_.log(line); }})) {
+  postTurn(kTurnEvery);
 }
 
 AlertSender::~AlertSender() {
   stopping_.cancel();
-  ticker_.reset();
-  jobs_.stop();
+  jobs_->stop();
+}
+
+void AlertSender::postTurn(Millis delay) {
+  jobs_->post("turn", delay, [this] {
+    postTurn(kTurnEvery);
+    turn();
+  });
 }
 
 void AlertSender::turn() {
@@ -42,116 +64,190 @@ void AlertSender::turn() {
   const std::shared_ptr<const ClusterSnapshot> snapshot =
       summary ? summary->snapshot : model.snapshot();
   if (master.loaded && std::exchange(secrets_for_, snapshot->inventory) != snapshot->inventory)
-    jobs_.post("secrets", Millis(0), [this] { refreshSecrets(); });
-  AlertInput input{*snapshot, std::move(events), silences_, SystemClock().wall()};
+    jobs_->post("secrets", Millis(0), [this] { refreshSecrets(); });
+  AlertInput input{*snapshot, std::move(events), silences_, runtime_.clock->wall()};
   if (summary) input.problems = currentProblems(*summary);
   {
     const std::lock_guard lock(mutex_);
-    ledger_.watchQuorum(input);
+    of_master_.ledger.watchQuorum(input);
   }
-  const Result<void> led =
-      leads && snapshot->master.term == master.term ? lead(input) : Result<void>();
-  const std::string problem = led || led.error().code == Code::kNoQuorum ? "" : led.error().message;
-  if (std::exchange(last_problem_, problem) != problem && !problem.empty())
-    cluster_.log("alerts: " + problem);
-  dispatch(snapshot->inventory);
-  if (leads && led) store();
+  dispatch(of_master_, snapshot->inventory, std::nullopt);
+  if (leads && snapshot->master.term == master.term) {
+    const Result<void> led = lead(input);
+    const std::string problem =
+        led || led.error().code == Code::kNoQuorum ? "" : led.error().message;
+    if (std::exchange(last_problem_, problem) != problem && !problem.empty())
+      cluster_.log("alerts: " + problem);
+    // A successor can end only the alerts that it finds, so they are stored before they are sent.
+    if (led && store()) dispatch(of_cluster_, snapshot->inventory, term_);
+  }
   showOpenAlerts(master);
 }
 
 void AlertSender::showOpenAlerts(const MasterView& master) {
   if (master.leads && master.term == term_) {
     std::unique_lock lock(mutex_);
-    std::vector<AlertView> open = openAlertsOf(ledger_.state);
+    std::vector<AlertView> open = openAlertsOf(of_cluster_.ledger.state);
     lock.unlock();
     return cluster_.model().setAlerts(std::move(open));
   }
-  if (!master.has_quorum || !master.loaded || !next_reading_.passed()) return;
-  next_reading_ = Deadline::in(kReadAlertsEvery);
+  if (!master.has_quorum || !master.loaded || runtime_.now() < next_reading_) return;
+  next_reading_ = runtime_.now() + kReadAlertsEvery;
   if (const auto stored = readAlertState(cluster_.registers(), started_))
     cluster_.model().setAlerts(openAlertsOf(*stored));
+}
+
+// If nobody has written since this master did, its own state is the newer one.
+Result<void> AlertSender::beginTerm(uint64_t term) {
+  CCTL_TRY(AlertState stored, readAlertState(cluster_.registers(), started_, &revision_));
+  term_ = term;
+  deploys_ = {};
+  stored_.reset();
+  const std::lock_guard lock(mutex_);
+  if (own_revision_ != revision_) of_cluster_.ledger.state = std::move(stored);
+  for (auto& [key, queue] : of_cluster_.queues) queue.repeatAtOnce();
+  return {};
 }
 
 Result<void> AlertSender::lead(AlertInput& input) {
   CCTL_TRY(input.silences, readSilences(cluster_.registers(), input.now));
   silences_ = input.silences;
-  const bool is_new_term = input.cluster.master.term != term_;
-  if (is_new_term) {
-    CCTL_TRY(stored_, readAlertState(cluster_.registers(), started_));
-    term_ = input.cluster.master.term;
-    deploys_ = {};
-  }
+  if (input.cluster.master.term != term_) CCTL_CHECK(beginTerm(input.cluster.master.term));
   if (!input.events.empty()) last_event_ = input.events.back().id;
-  if (next_history_.passed()) {
-    next_history_ = Deadline::in(kReadHistoriesEvery);
+  if (runtime_.now() >= next_history_) {
+    next_history_ = runtime_.now() + kReadHistoriesEvery;
     appendTo(input.events,
              deploys_.poll(cluster_.registers(), *input.cluster.inventory, input.now));
   }
-  const std::lock_guard lock(mutex_);
-  if (is_new_term) {
-    ledger_.adopt(stored_);
-    stored_ = {};  // a first floor must be stored too
-  }
-  ledger_.update(input);
+  std::unique_lock lock(mutex_);
+  of_cluster_.ledger.update(input);
+  const size_t dropped = limitPastEvents(of_cluster_.ledger.state, kMostPastEvents);
+  lock.unlock();
+  if (dropped > 0)
+    cluster_.log(fmt::format("alerts: dropped {}, because too many wait",
+                             counted(dropped, "past event")));
   return {};
 }
 
-// A failure is repeated at the next turn.
-void AlertSender::store() {
-  std::unique_lock lock(mutex_);
-  if (ledger_.state == stored_) return;
-  AlertState state = ledger_.state;
-  lock.unlock();
-  if (writeAlertState(cluster_.registers(), state)) stored_ = std::move(state);
+bool AlertSender::holdsLease(uint64_t term) {
+  const Result<protocol::RegisterValue> value = cluster_.registers().read(ops::kLeaderKey);
+  if (!value || value->age > ops::kLeaderLease) return false;
+  const Result<ops::LeaderRecord> leader = ops::decodeLeader(*value);
+  return leader && leader->term == term && !leader->name.empty();
 }
 
-void AlertSender::dispatch(const std::shared_ptr<const Inventory>& inventory) {
+// A failure is repeated at the next turn. A master that has lost its lease never learns the new
+// revision, so it cannot overwrite the state of its successor.
+bool AlertSender::store() {
+  std::unique_lock lock(mutex_);
+  if (stored_ == of_cluster_.ledger.state) return true;
+  AlertState state = of_cluster_.ledger.state;
+  lock.unlock();
+  const auto reply = writeAlertState(cluster_.registers(), state, revision_);
+  if (!reply) return true;  // a registry that takes no writes must not keep alerts back
+  if (reply->swapped) {
+    stored_ = std::move(state);
+    own_revision_ = revision_ = reply->current.revision;
+  } else if (holdsLease(term_)) {
+    revision_ = reply->current.revision;
+  }
+  return reply->swapped;
+}
+
+AlertQueue::Offer AlertSender::offerFor(AlertState& state, const LeaderAlert& rule,
+                                        bool leads) const {
+  const WallTime now = runtime_.clock->wall();
+  if (leads && rule.on.contains(LeaderEvent::kHeartbeat))
+    return {.repeated = {heartbeatAlert(cluster_.model().master().name, now)},
+            .repeat_every = kAlertHeartbeatEvery};
+  AlertQueue::Offer offer{.repeat_every = kRepeatToAlertmanagerEvery};
+  if (state.open.empty() && state.outbox.empty()) return offer;
+  const std::string key = targetKey(rule);
+  const WebhookKind kind = targetKind(rule, secrets_);
+  queueDifferences(state, key, kind);
+  offer.waiting = waitingFor(state, key, isPager(kind) ? 0 : AlertQueue::kMostPerMessage, now);
+  if (kind == WebhookKind::kAlertmanager) offer.repeated = acceptedBy(state, key);
+  if (kind == WebhookKind::kPagerDuty) offer.between_messages = kBetweenPagerDutyEvents;
+  return offer;
+}
+
+void AlertSender::dispatch(Source& source, const std::shared_ptr<const Inventory>& inventory,
+                           std::optional<uint64_t> term) {
   const std::lock_guard lock(mutex_);
-  std::vector<PendingAlert>& outbox = ledger_.state.outbox;
+  const Millis now = runtime_.now();
   std::set<std::string> known;
   for (const LeaderAlert& rule : inventory->leader_alerts) {
     const std::string key = targetKey(rule);
-    known.insert(key);
-    std::vector<Alert> alerts =
-        queues_.try_emplace(key, key).first->second.take(outbox, ops::systemRuntime().sinceBoot());
-    if (alerts.empty()) continue;
-    jobs_.post(key, Millis(0), [this, inventory, target = &rule, due = std::move(alerts)] {
-      deliver(*inventory, *target, due);
-    });
+    AlertQueue& queue = source.queues[key];
+    if (!known.insert(key).second || !queue.isFree(now)) continue;
+    Message message{inventory, &rule,
+                    queue.take(offerFor(source.ledger.state, rule, term.has_value()), now), term};
+    if (!message.alerts.empty())
+      jobs_->post(fmt::format("send {} {}", key, term.has_value()), Millis(0),
+                  [this, &source, due = std::move(message)] { deliver(source, due); });
   }
-  for (PendingAlert& pending : outbox)
-    std::erase_if(pending.targets, [&](const std::string& key) { return !known.contains(key); });
-  std::erase_if(outbox, [](const PendingAlert& pending) { return pending.targets.empty(); });
-  std::erase_if(ledger_.state.failing, [&](const auto& one) { return !known.contains(one.first); });
+  forgetOtherTargets(source.ledger.state, known);
 }
 
-void AlertSender::deliver(const Inventory& inventory, const LeaderAlert& rule,
-                          std::vector<Alert> alerts) {
+void AlertSender::deliver(Source& source, Message message) {
+  const LeaderAlert& rule = *message.rule;
+  // After a freeze, a successor may have sent these alerts, and even ended them.
+  const bool may_send = !message.term || holdsLease(*message.term);
   std::unique_lock lock(mutex_);
+  if (!may_send) return source.queues.at(targetKey(rule)).abandon();
   const SecretValues secrets = secrets_;
   lock.unlock();
-  limitLinesFor(inventory, rule, alerts);
-  alerts.resize(countForOneMessage(rule, inventory.cluster, alerts, secrets));
-  const Result<void> sent = deliverAlerts(rule, inventory.cluster, alerts, secrets, &stopping_);
+  std::vector<Alert> alerts = message.alerts;
+  limitLinesFor(*message.inventory, rule, alerts);
+  const Delivery delivery = deliver_(rule, message.inventory->cluster, alerts, secrets, &stopping_);
   if (stopping_.cancelled()) return;
-  if (!sent) jobs_.post("secrets", Millis(0), [this] { refreshSecrets(); });
+  message.alerts.resize(delivery.count);
   lock.lock();
-  AlertQueue& queue = queues_.at(targetKey(rule));
-  queue.limitTo(alerts.size());
-  const bool gave_up =
-      queue.finish(ledger_.state.outbox, sent.has_value(), ops::systemRuntime().sinceBoot());
-  ledger_.noteDelivery(rule, sent, gave_up ? alerts : std::vector<Alert>(), SystemClock().wall());
+  const bool is_routine = source.queues.at(targetKey(rule)).isRepeating();
+  const size_t dropped = record(source, message, delivery);
   lock.unlock();
-  const std::string what = counted(alerts.size(), "alert");
-  cluster_.log(sent ? fmt::format("{}: sent {}", targetName(rule), what)
-                    : fmt::format("{}: {} {}: {}", targetName(rule),
-                                  gave_up ? "dropped" : "will retry", what, sent.error().message));
+  postTurn(Millis(0));  // stores the result, so that a successor does not send it again
+  const std::string name = targetName(rule);
+  const std::string what = counted(delivery.count, "alert");
+  if (delivery.sent) {
+    if (!is_routine) cluster_.log(fmt::format("{}: sent {}", name, what));
+    return;
+  }
+  jobs_->post("secrets", Millis(0), [this] { refreshSecrets(); });
+  cluster_.log(fmt::format("{}: will retry {}: {}", name, what, delivery.sent.error().message));
+  if (dropped > 0)
+    cluster_.log(fmt::format("{}: dropped {}", name, counted(dropped, "past event")));
+}
+
+size_t AlertSender::record(Source& source, const Message& message, const Delivery& delivery) {
+  const LeaderAlert& rule = *message.rule;
+  const std::string key = targetKey(rule);
+  const WallTime now = runtime_.clock->wall();
+  AlertState& state = source.ledger.state;
+  AlertQueue& queue = source.queues.at(key);
+  const bool is_repetition = queue.isRepeating();
+  queue.finish(message.alerts, delivery, runtime_.now());
+  if (delivery.sent) {
+    if (!is_repetition) noteAccepted(state, key, targetKind(rule, secrets_), message.alerts, now);
+    if (!queue.hasRefusedAlerts()) state.failing.erase(key);
+    return 0;
+  }
+  if (queue.keepsFailing()) {
+    FailingTarget& target =
+        state.failing.try_emplace(key, FailingTarget{.since = now}).first->second;
+    target.name = targetName(rule);
+    target.error = printable(delivery.sent.error().message, kLongestTargetError);
+  }
+  const bool is_invalid =
+      delivery.fault == Delivery::Fault::kRejected && message.alerts.size() == 1 && !is_repetition;
+  return is_invalid ? dropRejected(state, key, message.alerts.front().id)
+                    : dropExpired(state, key, now);
 }
 
 void AlertSender::refreshSecrets() {
   constexpr Millis kRefreshEvery{60'000};
   if (neededAlertSecrets(*cluster_.model().inventory()).empty()) return;
-  jobs_.post("secrets", kRefreshEvery, [this] { refreshSecrets(); });
+  jobs_->post("secrets", kRefreshEvery, [this] { refreshSecrets(); });
   Result<SecretValues> loaded = loadAlertSecrets(*cluster_.borrowHosts(*this, &stopping_));
   if (!loaded) return cluster_.log("webhook: " + loaded.error().message);
   const std::lock_guard lock(mutex_);

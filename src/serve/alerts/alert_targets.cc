@@ -1,7 +1,10 @@
 #include "serve/alerts/alert_targets.h"
 
+#include <algorithm>
+#include <ctime>
 #include <nlohmann/json.hpp>
 
+#include "base/base64.h"
 #include "base/digest.h"
 #include "base/file.h"
 #include "base/split.h"
@@ -10,6 +13,7 @@
 #include "model/core/host_paths.h"
 #include "model/core/secrets.h"
 #include "model/core/utf8.h"
+#include "model/parse/schema.h"
 #include "model/render/secret_uses.h"
 #include "ops/secrets/secret_reader.h"
 #include "protocol/stored_secrets.h"
@@ -23,12 +27,20 @@ constexpr Millis kDeliveryTimeout{30'000};
 constexpr char kSecretsOwner[] = "clusterctl-alerts";  // stands in for a service
 
 // The body of a refusal, on one line. Error pages often repeat the URL, which may hold a token.
-std::string refusalReason(std::string_view body, const std::string& url,
+std::string refusalReason(std::string_view body, const Webhook& webhook,
                           const SecretValues& secrets) {
   constexpr size_t kShortestToken = 8;
   std::vector<std::string> hidden;
   for (const auto& [name, value] : secrets) hidden.push_back(value);
-  const std::string target = parseUrl(url).value_or(Url()).target;
+  if (!webhook.routing_key.empty()) hidden.push_back(webhook.routing_key);
+  if (const std::string& both = webhook.credentials; !both.empty()) {
+    hidden.push_back(base64Encode(both));
+    // A token is often the user's name, with an empty password.
+    hidden.push_back(both.ends_with(':') ? both.substr(0, both.size() - 1)
+                                         : both.substr(both.find(':') + 1));
+  }
+  std::erase(hidden, "");
+  const std::string target = parseUrl(webhook.url).value_or(Url()).target;
   for (const std::string_view part : splitAt(target, "/?&="))
     if (part.size() >= kShortestToken)
       hidden.insert(hidden.end(),
@@ -39,37 +51,58 @@ std::string refusalReason(std::string_view body, const std::string& url,
   return printable(fmt::format("{}", fmt::join(words, " ")));
 }
 
-Result<void> postWebhook(const WebhookTarget& target, const std::string& cluster,
-                         const std::vector<Alert>& alerts, const SecretValues& secrets,
-                         const CancelToken* cancel) {
-  CCTL_TRY(const std::string url, renderWebhookUrl(target, secrets));
-  const WebhookPost post = webhookPost(url, cluster, alerts);
+Delivery::Fault faultOfStatus(int status) {
+  if (status == 400 || status == 413 || status == 422) return Delivery::Fault::kRejected;
+  const bool is_busy = status == 408 || status == 429 || (status >= 502 && status <= 504);
+  return is_busy ? Delivery::Fault::kUnavailable : Delivery::Fault::kFailed;
+}
+
+Delivery postWebhook(const WebhookTarget& target, const std::string& cluster,
+                     const std::vector<Alert>& alerts, const SecretValues& secrets,
+                     const CancelToken* cancel) {
+  const Result<Webhook> webhook = renderWebhook(target, secrets);
+  if (!webhook) return {.sent = fail(webhook.error()), .count = alerts.size()};
+  const WebhookPost post = webhookPost(*webhook, cluster, alerts, SystemClock().wall());
   http::ClientOptions options;
   options.tls.ca = ssh::expandTilde(target.ca_file, ssh::homeDirectory());
   options.body_limit = 1U << 20;
   options.proxies = http::proxiesFromEnvironment();
-  CCTL_TRY(const http::Response response,
-           http::Client(options).send(
-               {"POST", post.url, {{"Content-Type", "application/json"}}, post.body},
-               Deadline::in(kDeliveryTimeout), cancel));
-  if (response.status / 100 == 2) return {};
-  const std::string reason = refusalReason(response.body, url, secrets);
-  return fail(Code::kFailed, "the receiver answered with status {}{}", response.status,
-              reason.empty() ? "" : ": " + reason);
+  http::Headers headers = {{"Content-Type", "application/json"}};
+  if (!webhook->credentials.empty())
+    headers.emplace_back("Authorization", "Basic " + base64Encode(webhook->credentials));
+  const Result<http::Response> response = http::Client(options).send(
+      {"POST", post.url, headers, post.body}, Deadline::in(kDeliveryTimeout), cancel);
+  if (!response) return {.sent = fail(response.error()), .count = post.count};
+  if (response->status / 100 == 2) return {.count = post.count};
+  const std::string reason = refusalReason(response->body, *webhook, secrets);
+  return {.sent = fail(Code::kFailed, "the receiver answered with status {}{}", response->status,
+                       reason.empty() ? "" : ": " + reason),
+          .count = post.count,
+          .fault = faultOfStatus(response->status),
+          .retry_after =
+              parseRetryAfter(http::findHeader(response->headers, "retry-after").value_or(""),
+                              SystemClock().wall())};
 }
 
-Result<void> feedProgram(const std::vector<std::string>& argv, const std::string& input,
-                         const CancelToken* cancel) {
-  CCTL_TRY(const SubprocessResult result,
-           runSubprocess({argv, input}, Deadline::in(kDeliveryTimeout), cancel));
-  if (result.exit_status == 0) return {};
-  const std::string said = result.err.substr(0, result.err.find('\n'));
-  return fail(Code::kFailed, "it exited with {}{}", result.exit_status,
-              said.empty() ? "" : ": " + said);
+// `count` is the number of alerts in the input.
+Delivery feedProgram(const std::vector<std::string>& argv, const std::string& input, size_t count,
+                     const CancelToken* cancel) {
+  const Result<SubprocessResult> result =
+      runSubprocess({argv, input}, Deadline::in(kDeliveryTimeout), cancel);
+  Delivery delivery{.count = count, .fault = Delivery::Fault::kFailed};
+  if (!result) {
+    delivery.sent = fail(result.error());
+    if (result.error().code != Code::kTimeout) delivery.fault = Delivery::Fault::kUnavailable;
+  } else if (result->exit_status != 0) {
+    const std::string said = result->err.substr(0, result->err.find('\n'));
+    delivery.sent = fail(Code::kFailed, "it exited with {}{}", result->exit_status,
+                         said.empty() ? "" : ": " + said);
+  }
+  return delivery;
 }
 
 // The subject has only names, so nothing that a service prints reaches a header.
-Result<void> sendMail(const EmailTarget& target, const std::string& cluster,
+Delivery sendMail(const EmailTarget& target, const std::string& cluster,
                       const std::vector<Alert>& alerts, const CancelToken* cancel) {
   const Alert& first = alerts.front();
   std::string subject =
@@ -85,7 +118,7 @@ Result<void> sendMail(const EmailTarget& target, const std::string& cluster,
                      fmt::format("{}To: {}\nSubject: {}\nMIME-Version: 1.0\n"
                                  "Content-Type: text/plain; charset=utf-8\n\n{}\n",
                                  target.from.empty() ? "" : "From: " + target.from + "\n",
-                                 fmt::join(target.to, ", "), subject, messageText(cluster, alerts)),
+                                 fmt::join(target.to, ", "), subject, messageText(cluster, alerts)), alerts.size(),
                      cancel);
 }
 
@@ -101,9 +134,12 @@ std::string sourcesDigest(const Inventory& inventory) {
 
 std::string targetKey(const LeaderAlert& rule) {
   std::string text;
-  if (const auto* webhook = std::get_if<WebhookTarget>(&rule.target)) text = webhook->url.text;
+  // Without the credentials, because the key is stored, and a new password is no new target.
+  if (const auto* webhook = std::get_if<WebhookTarget>(&rule.target))
+    text = splitWebhookUrl(webhook->url.text).url + webhook->routing_key.text;
   if (const auto* exec = std::get_if<ExecTarget>(&rule.target)) text = dumpJson(exec->argv);
   if (const auto* email = std::get_if<EmailTarget>(&rule.target)) text = dumpJson(email->to);
+  if (rule.on.contains(LeaderEvent::kHeartbeat)) text += " heartbeat";
   return sha256Hex(text).substr(0, 8);
 }
 
@@ -114,30 +150,52 @@ std::string targetName(const LeaderAlert& rule) {
   return fmt::format("webhook in line {}", rule.where.line);
 }
 
-size_t countForOneMessage(const LeaderAlert& rule, const std::string& cluster,
-                          const std::vector<Alert>& alerts, const SecretValues& secrets) {
-  const auto* webhook = std::get_if<WebhookTarget>(&rule.target);
-  if (webhook == nullptr) return alerts.size();
-  return webhookPost(renderWebhookUrl(*webhook, secrets).value_or(""), cluster, alerts).count;
+WebhookKind targetKind(const LeaderAlert& rule, const SecretValues& secrets) {
+  const auto* target = std::get_if<WebhookTarget>(&rule.target);
+  if (target == nullptr) return WebhookKind::kPlain;
+  if (!target->routing_key.text.empty()) return WebhookKind::kPagerDuty;
+  return renderWebhook(*target, secrets).value_or(Webhook()).kind();
 }
 
-Result<void> deliverAlerts(const LeaderAlert& rule, const std::string& cluster,
-                           const std::vector<Alert>& alerts, const SecretValues& secrets,
-                           const CancelToken* cancel) {
+Millis parseRetryAfter(const std::string& value, WallTime now) {
+  constexpr int64_t kMostSeconds = 3'600;
+  int64_t seconds = parseInteger(value).value_or(0);
+  if (std::tm date{}; ::strptime(value.c_str(), "%a, %d %b %Y %H:%M:%S GMT", &date) != nullptr)
+    seconds = ::timegm(&date) -
+              std::chrono::floor<std::chrono::seconds>(now.time_since_epoch()).count();
+  return std::chrono::seconds(std::clamp<int64_t>(seconds, 0, kMostSeconds));
+}
+
+Delivery deliverAlerts(const LeaderAlert& rule, const std::string& cluster,
+                       const std::vector<Alert>& alerts, const SecretValues& secrets,
+                       const CancelToken* cancel) {
+  if (rule.on.contains(LeaderEvent::kHeartbeat) && targetKind(rule, secrets) != WebhookKind::kPlain)
+    return {.sent = fail(Code::kBadInput,
+                         "its URL is that of a pager or a chat, which must not get heartbeats; "
+                         "use the URL of a dead man's switch"),
+            .count = alerts.size()};
   if (const auto* webhook = std::get_if<WebhookTarget>(&rule.target))
     return postWebhook(*webhook, cluster, alerts, secrets, cancel);
   if (const auto* exec = std::get_if<ExecTarget>(&rule.target))
-    return feedProgram(exec->argv, dumpJson(alertMessage(cluster, alerts)) + "\n", cancel);
+    return feedProgram(exec->argv, dumpJson(alertMessage(cluster, alerts)) + "\n", alerts.size(),
+                       cancel);
   return sendMail(std::get<EmailTarget>(rule.target), cluster, alerts, cancel);
 }
 
 std::map<std::string, Result<void>> deliverToAll(const Inventory& inventory, const Alert& alert,
                                                  const SecretValues& secrets,
                                                  const CancelToken* cancel) {
+  Alert end = alert;
+  end.resolved = true;
   std::map<std::string, Result<void>> results;
-  for (const LeaderAlert& rule : inventory.leader_alerts)
-    if (const std::string key = targetKey(rule); !results.contains(key))
-      results[key] = deliverAlerts(rule, inventory.cluster, {alert}, secrets, cancel);
+  for (const LeaderAlert& rule : inventory.leader_alerts) {
+    const auto [entry, is_new] = results.try_emplace(targetKey(rule));
+    if (!is_new) continue;
+    Result<void>& sent = entry->second;
+    sent = deliverAlerts(rule, inventory.cluster, {alert}, secrets, cancel).sent;
+    if (sent && targetKind(rule, secrets) == WebhookKind::kPagerDuty)
+      sent = deliverAlerts(rule, inventory.cluster, {end}, secrets, cancel).sent;
+  }
   return results;
 }
 
@@ -183,7 +241,7 @@ Result<SecretValues> loadAlertSecrets(ops::HostPool& hosts) {
               request, Deadline::in(ops::kRequestTimeout), hosts.cancel()))
         return std::move(stored->values);
   return fail(Code::kNotFound,
-              "no host of `serve.hosts` has the secret of its URL; run 'clusterctl alerts test'");
+              "no host of `serve.hosts` has the secrets of the webhooks; run 'clusterctl alerts test'");
 }
 
 }  // namespace cctl::serve

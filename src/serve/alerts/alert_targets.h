@@ -1,6 +1,7 @@
 // Sends a message to a webhook, a program or sendmail.
 #pragma once
 
+#include "model/render/webhooks.h"
 #include "ops/core/operation.h"
 #include "serve/alerts/alert.h"
 
@@ -11,21 +12,37 @@ std::string targetKey(const LeaderAlert& rule);
 // For logs. It has no part of a URL, which may be a secret.
 std::string targetName(const LeaderAlert& rule);
 
-// How many of the first alerts fit into one message. deliverAlerts() must get no more.
-size_t countForOneMessage(const LeaderAlert& rule, const std::string& cluster,
-                          const std::vector<Alert>& alerts, const SecretValues& secrets);
+// kPlain for a program, for mail, and for a URL whose secret is missing.
+WebhookKind targetKind(const LeaderAlert& rule, const SecretValues& secrets);
 
-// Blocks for at most 30 s. `secrets` has the values that the URL of a webhook needs.
-[[nodiscard]] Result<void> deliverAlerts(const LeaderAlert& rule, const std::string& cluster,
-                                         const std::vector<Alert>& alerts,
-                                         const SecretValues& secrets, const CancelToken* cancel);
+// The outcome of one message.
+struct Delivery {
+  enum class Fault {
+    kUnavailable,  // the target cannot take any message now
+    kFailed,       // it has failed on this message, perhaps because of its content
+    kRejected,     // it says that this message is invalid
+  };
+  Result<void> sent{};
+  size_t count = 0;  // of the first alerts, for which the message had room
+  Fault fault = Fault::kUnavailable;
+  Millis retry_after{0};  // as the target has asked
+};
 
-// Once to each target. The results are by targetKey().
+// The value of the header Retry-After, which is a number of seconds or a date. At most an hour.
+Millis parseRetryAfter(const std::string& value, WallTime now);
+
+// Sends one message, and blocks for at most 30 s. `secrets` has the values that a webhook needs.
+Delivery deliverAlerts(const LeaderAlert& rule, const std::string& cluster,
+                       const std::vector<Alert>& alerts, const SecretValues& secrets,
+                       const CancelToken* cancel);
+
+// Once to each target. The results are by targetKey(). PagerDuty also gets the alert's end at once,
+// because no master knows of the alert.
 std::map<std::string, Result<void>> deliverToAll(const Inventory& inventory, const Alert& alert,
                                                  const SecretValues& secrets,
                                                  const CancelToken* cancel);
 
-// Masters never run the source of a secret. They read the values of webhook URLs from their hosts.
+// Masters never run the source of a secret. They read the values of webhooks from their hosts.
 [[nodiscard]] Result<SecretValues> resolveAlertSecrets(ops::Operation& operation);
 [[nodiscard]] Result<void> storeAlertSecrets(ops::Operation& operation, const SecretValues& values);
 [[nodiscard]] Result<SecretValues> loadAlertSecrets(ops::HostPool& hosts);

@@ -96,7 +96,7 @@ void addHostMetrics(const HostView& host, Exposition& out) {
 }
 
 void addCapacityMetrics(const Capacity& capacity, Exposition& out) {
-  out.add("can_lose_any_host", "Whether failover has room for the instances of any one host.", "",
+  out.add("can_lose_any_host", "Whether every service would outlast the loss of any one host.", "",
           capacity.critical.empty());
   for (const auto& [host, reserved] : capacity.reserved) {
     const std::string labels = metricLabel("host", host.str());
@@ -111,9 +111,9 @@ void addCapacityMetrics(const Capacity& capacity, Exposition& out) {
   }
   for (const auto& [host, outcome] : capacity.critical)
     for (const auto& [name, ids] :
-         {std::pair("stuck", &outcome.stuck), std::pair("overcommitted", &outcome.overcommitted)})
+         {std::pair("stuck", &outcome.stuck), std::pair("overcommitted", &outcome.overcommitted), std::pair("without-failover", &outcome.without_failover)})
       for (const InstanceId& id : *ids)
-        out.add("instance_at_risk", "An instance for which failover would lack room.",
+        out.add("instance_at_risk", "An instance that would not be replaced well if its host were lost.",
                 instanceLabels(id.service.str(), id.index, host.str()) + "," +
                     metricLabel("outcome", name),
                 1);

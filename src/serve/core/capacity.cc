@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <nlohmann/json.hpp>
 
+#include "base/append.h"
+#include "model/config/master_service.h"
 #include "model/core/node_set.h"
 #include "ops/placement/host_load.h"
 
@@ -13,6 +15,24 @@ Json instanceNamesJson(const std::vector<InstanceId>& ids) {
   Json names = Json::array();
   for (const InstanceId& id : ids) names.push_back(id.text());
   return names;
+}
+
+// A service without `failover` is down for as long as the host of all its instances is.
+void addServicesWithoutFailover(const ClusterSnapshot& cluster,
+                                std::map<HostName, LossOutcome>& critical) {
+  for (const auto& [name, service] : cluster.services) {
+    const Manifest* manifest = cluster.manifestOf(name);
+    if (manifest == nullptr || manifest->failover || manifest->isJob() || manifest->isTask() ||
+        name.str() == kMasterService)
+      continue;
+    std::map<std::string, std::vector<InstanceId>> by_host;
+    for (const auto& [index, host] : service->desired.placement)
+      if (!service->desired.held.contains(index) && cluster.stateOf(host) == HostState::kUp)
+        by_host[host].push_back({name, index});
+    if (by_host.size() == 1)
+      appendTo(critical[HostName(by_host.begin()->first)].without_failover,
+               by_host.begin()->second);
+  }
 }
 
 }  // namespace
@@ -49,6 +69,7 @@ Capacity capacityOf(const ClusterSnapshot& cluster) {
   for (const auto& [name, host] : cluster.hosts)
     capacity.reserved[name] = occupancy.host(name).reserved;
   capacity.critical = findCriticalHosts(input, std::move(occupancy));
+  addServicesWithoutFailover(cluster, capacity.critical);
   std::erase_if(capacity.critical,
                 [&](const auto& one) { return !cluster.hosts.contains(one.first); });
   return capacity;
@@ -72,6 +93,8 @@ Json hostLossJson(const std::map<HostName, LossOutcome>& critical) {
     hosts.push_back({{"host", name},
                      {"stuck", instanceNamesJson(outcome.stuck)},
                      {"overcommitted", instanceNamesJson(outcome.overcommitted)}});
+    if (!outcome.without_failover.empty())
+      hosts.back()["without_failover"] = instanceNamesJson(outcome.without_failover);
   }
   return {{"can_lose_any_host", critical.empty()}, {"critical_hosts", hosts}};
 }

@@ -223,6 +223,17 @@ void ClusterModel::setIngress(ops::IngressReport report) {
   write([&] { current_.ingress = std::make_shared<ops::IngressReport>(std::move(report)); });
 }
 
+void ClusterModel::updateObstacles(const std::function<void(ops::Obstacles&)>& change) {
+  {
+    const std::lock_guard lock(mutex_);
+    ops::Obstacles obstacles = *current_.obstacles;
+    change(obstacles);
+    if (obstacles == *current_.obstacles) return;
+    current_.obstacles = std::make_shared<const ops::Obstacles>(std::move(obstacles));
+  }
+  write([] {});
+}
+
 void ClusterModel::setAlerts(std::vector<AlertView> open) {
   {
     const std::lock_guard lock(mutex_);

@@ -132,6 +132,7 @@ struct ClusterSnapshot {
   std::map<ServiceName, std::shared_ptr<const Manifest>> manifests;  // as deployed, once loaded
   std::shared_ptr<const std::vector<AlertView>> alerts;              // may be null
   std::shared_ptr<const ops::IngressReport> ingress = std::make_shared<ops::IngressReport>();
+  std::shared_ptr<const ops::Obstacles> obstacles = std::make_shared<ops::Obstacles>();
 
   // nullopt if the inventory has no such host.
   std::optional<HostState> stateOf(std::string_view host) const;
@@ -186,6 +187,7 @@ class ClusterModel {
   void setManifest(const ServiceName& name, std::shared_ptr<const Manifest> deployed);
   void setAlerts(std::vector<AlertView> open);
   void setIngress(ops::IngressReport report);
+  void updateObstacles(const std::function<void(ops::Obstacles&)>& change);
   void updateMaster(const std::function<void(MasterView&)>& change);
   void addEvent(ClusterEvent event);
 

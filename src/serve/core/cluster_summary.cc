@@ -94,7 +94,8 @@ ServiceHealth healthOf(const ServiceSummary& service, bool is_interrupted, WallT
            : is_interrupted                                  ? ServiceHealth::kDegraded
                                                              : ServiceHealth::kDeploying;
   if (service.instances.empty()) return ServiceHealth::kUndeployed;
-  if (service.desired == 0) return ServiceHealth::kStopped;
+  if (service.desired == 0)
+    return service.shouldServe() ? ServiceHealth::kDown : ServiceHealth::kStopped;
   if (is_down) return ServiceHealth::kDown;
   const bool is_shaky = std::ranges::any_of(service.instances, [now](const InstanceRow& row) {
     return row.keepsCrashing(now) || (row.status != nullptr && row.status->hasLapsed());
@@ -123,6 +124,13 @@ const protocol::BackupStatus* ServiceSummary::backupOf(const InstanceRow& row) c
 
 bool ServiceSummary::isTakenOut(int index) const {
   return view->desired.held.contains(index) || ops::isDrained(view->endpoints.endpoints, index);
+}
+
+bool ServiceSummary::shouldServe() const {
+  return view != nullptr && !is_job && !view->desired.version.empty() &&
+         !view->desired.isRetired() && std::ranges::any_of(instances, [&](const InstanceRow& row) {
+           return !view->desired.held.contains(row.index);
+         });
 }
 
 bool InstanceRow::keepsCrashing(WallTime now) const {

@@ -76,6 +76,8 @@ struct ServiceSummary {
   // May be null. That of a replica set stands at its primary.
   const protocol::BackupStatus* backupOf(const InstanceRow& row) const;
   bool isTakenOut(int index) const;  // an operator has stopped or drained it
+  // False for a job, before the end of the first deploy, and if all instances are stopped.
+  bool shouldServe() const;
 };
 
 struct ClusterSummary {

@@ -98,6 +98,7 @@ ClusterProblems problemsOf(const Observation& seen) {
   cluster->master = masterViewOf(seen);
   cluster->alerts = std::make_shared<const std::vector<AlertView>>(seen.alerts);
   cluster->ingress = std::make_shared<ops::IngressReport>(seen.wanted.ingress);
+  cluster->obstacles = std::make_shared<ops::Obstacles>(seen.wanted.supervision.obstacles);
   for (const HostName& name : seen.inventory.host_order)
     cluster->hosts[name] = std::make_shared<const HostView>(hostViewOf(seen, name));
   for (const auto& [name, desired] : seen.wanted.desired) {

@@ -13,6 +13,7 @@ enum class ProblemKind {
   kUndelivered,
   kBrake,
   kFailoverPaused,
+  kFailover,
   kInventory,
   kHost,
   kDisk,
@@ -37,7 +38,7 @@ enum class ProblemKind {
 };
 
 inline constexpr auto kProblemKindNames = std::to_array<std::string_view>(
-    {"no-quorum",  "no-leader",  "locked-out", "undelivered", "brake",        "failover-paused",
+    {"no-quorum",  "no-leader",  "locked-out", "undelivered", "brake",        "failover-paused", "failover",
      "inventory",  "host",       "disk",       "registry",    "service-down", "primary",
      "instance",   "data",       "crashing",   "crowded",     "blocked",      "backup",
      "backup-gap", "missed-run", "rollout",    "canary",      "certificate",  "route",

@@ -88,7 +88,11 @@ void addAffected(const ClusterSummary& summary, const HostView& host, ClusterPro
       problem.takes_service_down |= manifest == nullptr || !manifest->isJob();
     }
     if (!may_be_lost) continue;
-    const ops::HostLoss loss{host.name, host.state == HostState::kDown, moves_by_itself};
+    const ops::HostLoss loss{
+        host.name, host.state == HostState::kDown, moves_by_itself,
+        is_here ? ops::findFailedFailover(*cluster.obstacles, name.str(), host.name.str())
+                : nullptr};
+    problem.failover_has_failed |= loss.failure != nullptr && loss.is_certain && moves_by_itself;
     if (std::string note = ops::outageNote(*cluster.inventory, name, manifest, desired, loss);
         !note.empty())
       problem.notes.push_back(std::move(note));

@@ -34,6 +34,7 @@ struct ClusterProblem {
   std::vector<std::string> notes{};     // what happens to them, or has to be done
   bool loses_member = false;
   bool takes_service_down = false;  // one that is no job has no other ready instance
+  bool failover_has_failed = false;
 
   std::string event{};  // of the kind kAlert
   bool blames_dependency = false;

@@ -13,6 +13,7 @@
 #include "ops/plan/targets.h"
 #include "ops/state/task_run.h"
 #include "serve/core/crowding.h"
+#include "serve/core/failover_problems.h"
 #include "serve/core/replica_sets.h"
 #include "serve/core/task_problems.h"
 #include "serve/core/traffic_problems.h"
@@ -72,6 +73,9 @@ std::string differenceText(const ops::Drift& one) {
       return "is not started";
     case Wrong::kUnstaged:
       return "this host lacks the release or the secrets for a failover";
+    case Wrong::kAddress:
+      return fmt::format("its endpoint is outdated: clients are sent to an old address, and not to {}",
+                         one.endpoint.value_or(Endpoint()).address);
     default:
       return "its endpoint is outdated";
   }
@@ -106,6 +110,9 @@ class ServiceProblems {
     appendTo(found_, trafficProblemsOf(summary_, name_));
     if (found_.size() > 1) preferEndOfCanary();
     if (found_.empty()) appendTo(found_, crowdingOf(summary_, name_));
+    addUnserved();
+    addFailedMoves();
+    appendTo(found_, failoverProblemsOf(summary_, name_));
     addLayerDatabase();
     if (isMasterService(*summary_.snapshot->inventory, name_)) addLockedOut();
     if (hasLeftInventory() && !desired().isRetired())
@@ -365,6 +372,53 @@ class ServiceProblems {
          "", name_.str(), std::nullopt, since, ops::forFailure(facts(), std::nullopt)});
     if (is_planned && summary_.now - since.value_or(summary_.now) < kLongestPlannedOutage)
       found_.front().alert.reset();
+  }
+
+  // For a service whose instances run, but get no clients: they are drained, or not published.
+  void addUnserved() {
+    const auto is_undecided = [&](const InstanceRow& row) {
+      const std::optional<HostState> host = summary_.snapshot->stateOf(row.host);
+      return row.condition == Condition::kUnknown && host != HostState::kDown &&
+             !service_.isTakenOut(row.index);
+    };
+    const auto says_so = [](const ClusterProblem& one) {
+      return one.critical && (one.isAboutServing() || one.kind == ProblemKind::kData);
+    };
+    // addOutage() has the case that none is ready.
+    if (!service_.shouldServe() || service_.serving > 0 ||
+        (service_.desired > 0 && service_.ready == 0) ||
+        std::ranges::any_of(service_.instances, is_undecided) ||
+        std::ranges::any_of(found_, says_so))
+      return;
+    ClusterProblem problem{.kind = ProblemKind::kServiceDown,
+                           .critical = true,
+                           .text = "no instance serves: those that are ready are not published",
+                           .service = name_.str(),
+                           .next = {stepOf(Remedy::kSync)}};
+    std::vector<InstanceId> drained;
+    for (const InstanceRow& row : service_.instances)
+      if (service_.isTakenOut(row.index) && !desired().held.contains(row.index))
+        drained.push_back({name_, row.index});
+    if (service_.desired == 0 && !drained.empty()) {
+      problem.text = fmt::format("no instance serves: {} {} drained", fmt::join(drained, ", "),
+                                 drained.size() == 1 ? "is" : "are");
+      problem.next = {stepOf(Remedy::kUndrain, drained.front().text())};
+    } else if (ops::isOpen(desired()) && open_.kind != ops::OpenKind::kCanary &&
+               !isInterrupted(*summary_.snapshot, name_)) {
+      return;  // the command that has started them publishes them next
+    } else if (!found_.empty()) {
+      problem.next = found_.front().next;
+    }
+    found_.insert(found_.begin(), std::move(problem));
+  }
+
+  // Of the instances that keep failing on a host that is up.
+  void addFailedMoves() {
+    for (ClusterProblem& one : found_)
+      if (const ops::Obstacle* failure =
+              ops::findFailedFailover(*summary_.snapshot->obstacles, name_.str(), one.host, one.index);
+          failure != nullptr && one.index && one.isAboutServing())
+        one.text += "; its failover has failed: " + failure->why;
   }
 
   // An endpoint stays published until a master or a command notices that it is gone.

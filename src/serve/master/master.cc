@@ -26,6 +26,7 @@ class RunningMaster final : public Master, private SessionListener {
     model_.updateMaster([this](MasterView& master) { master.name = options_.name; });
     sessions_.listen(*this);
     setInventory(std::move(inventory));
+    obstacles_.share();
     ticker_ = options_.runtime.clock->every(kTickEvery, [this] { return tick(); });
     campaign_.start(
         [this](const CampaignState& before, const CampaignState& now) { onCampaign(before, now); });
@@ -195,7 +196,8 @@ class RunningMaster final : public Master, private SessionListener {
   HostMonitor hosts_{context_};
   InstanceReports reports_{context_};
   ReleaseCopies copies_{context_};
-  Repairs repairs_{context_, hosts_, reports_};
+  ObstacleRecord obstacles_{context_};
+  Repairs repairs_{context_, hosts_, reports_, obstacles_};
   ServiceMonitor services_{context_, repairs_};
   IngressMonitor ingress_{context_};
   SettingsMonitor settings_{context_};

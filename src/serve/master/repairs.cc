@@ -12,6 +12,7 @@ namespace {
 
 using ops::Drift;
 using ops::Wrong;
+using ObstacleKind = ops::Obstacle::Kind;
 using Differences = std::vector<Drift>;
 
 constexpr Millis kFirstBackoff{2'000};
@@ -63,6 +64,10 @@ std::string healthText(const Drift& change) {
   return fmt::format("{}: published as {}, because {} {}", change.id,
                      endpointStateName(change.endpoint->state), reasonText(change.because),
                      change.host);
+}
+
+std::string stuckText(const ops::FailoverOutcome& outcome) {
+  return fmt::format("no other host of its `place` can take it ({})", outcome.why_stuck);
 }
 
 bool isAnyAbsent(const ops::Snapshot& snapshot) {
@@ -187,13 +192,14 @@ void Repairs::maintain(const ServiceName& name) {
   due_[name].has_stale_lock = due_[name].checks_details = false;
   lock.unlock();
   if (std::exchange(attempts.spec_digest, service.desired.spec_digest) !=
-      service.desired.spec_digest)
+      service.desired.spec_digest) {
     attempts.tried.clear();
+    obstacles_.removeIf(name, [](const auto& one) { return one.kind == ObstacleKind::kUnstaged; });
+  }
 
   // Every master loads the manifest: the hosts that have it may be gone when it comes to lead.
   const bool has_spec = !service.desired.spec_digest.empty();
-  const std::shared_ptr<const Manifest> manifest =
-      has_spec ? manifests_.load(name, service.desired).value_or(nullptr) : nullptr;
+  const std::shared_ptr<const Manifest> manifest = loadManifest(name, service.desired, attempts);
   context_.model.setManifest(name, manifest);
   Again again = has_spec && !manifest ? Again(kRetrySpec) : Again();
 
@@ -224,6 +230,29 @@ void Repairs::maintain(const ServiceName& name) {
   if (again) consider(name, *again);
 }
 
+std::shared_ptr<const Manifest> Repairs::loadManifest(const ServiceName& name,
+                                                      const ops::Desired& desired,
+                                                      Attempts& attempts) {
+  Result<std::shared_ptr<const Manifest>> manifest = std::shared_ptr<const Manifest>();
+  if (!desired.spec_digest.empty()) manifest = manifests_.load(name, desired);
+  const Millis now = context_.runtime.now();
+  attempts.lacks_spec_since =
+      manifest ? std::nullopt : std::optional(attempts.lacks_spec_since.value_or(now));
+  if (!context_.campaign.term()) return manifest.value_or(nullptr);
+  std::optional<ObstacleKind> lasting;
+  if (!manifest && now - *attempts.lacks_spec_since >= kProblemAfter) {
+    const Code code = manifest.error().code;
+    lasting = code == Code::kNotFound || code == Code::kUnreachable ? ObstacleKind::kMissingSpec
+                                                                    : ObstacleKind::kUnreadableSpec;
+    obstacles_.add({.kind = *lasting, .service = name.str(), .why = manifest.error().message});
+  }
+  obstacles_.removeIf(name, [&](const ops::Obstacle& one) {
+    return one.kind != lasting &&
+           (one.kind == ObstacleKind::kMissingSpec || one.kind == ObstacleKind::kUnreadableSpec);
+  });
+  return manifest.value_or(nullptr);
+}
+
 Repairs::Again Repairs::showLasting(const ServiceName& name, const Differences& found,
                                     Attempts& attempts) {
   const Millis now = context_.runtime.now();
@@ -248,6 +277,13 @@ Repairs::Again Repairs::showLasting(const ServiceName& name, const Differences& 
 Repairs::Again Repairs::failOver(const std::shared_ptr<Term>& term, const ops::Snapshot& snapshot,
                                  const Differences& found, Attempts& attempts) {
   ops::RepairPolicy policy{scopeOf({Wrong::kLost, Wrong::kGivenUp}), "failover"};
+  obstacles_.removeIf(snapshot.service, [&](const ops::Obstacle& one) {
+    return one.kind == ObstacleKind::kFailedFailover &&
+           std::ranges::none_of(found, [&](const Drift& lasting) {
+             return policy.scope.kinds.contains(lasting.kind) && lasting.id.index == one.index &&
+                    lasting.host.str() == one.host;
+           });
+  });
   Differences due = ops::dueRepairs(found, policy.scope);
   std::erase_if(due, [&](const auto& one) {
     return one.kind == Wrong::kGivenUp && attempts.tried.contains(one.id);
@@ -280,7 +316,10 @@ Repairs::Again Repairs::failOver(const std::shared_ptr<Term>& term, const ops::S
   const Result<ops::Reconciled> done = ops::lockAndReconcile(*operation, snapshot.service, policy);
   reservations_.release(snapshot.service);
   if (!done && done.error().code == Code::kLocked) return kRetryLocked;
-  if (!term->cancel.cancelled()) report(due.front().id, done, attempts);
+  if (!term->cancel.cancelled()) {
+    recordFailures(due, done, attempts);
+    report(due.front().id, done, attempts);
+  }
   if (done && !done->failover.moved.empty()) reconfigureDependants(snapshot.service, Millis(0));
   attempts.failover.fail(context_.runtime.now());  // in case the differences last
   context_.revisit(snapshot.service, Millis(0));
@@ -297,6 +336,42 @@ ops::FailoverSetting Repairs::failoverSetting(const ServiceName& service,
   setting.on_replaced = [this](const Move& move) { departures_.add(move); };
   setting.on_published = [this, service] { context_.revisit(service, Millis(0)); };
   return setting;
+}
+
+// After a failure on each possible host, that failure says more than that no host is left.
+void Repairs::recordFailures(const Differences& due, const Result<ops::Reconciled>& done,
+                             const Attempts& attempts) {
+  for (const Drift& one : due) {
+    std::string why = done ? "" : done.error().message;
+    if (done) {
+      const ops::FailoverOutcome& outcome = done->failover;
+      if (attempts.failed_on.empty() && std::ranges::count(outcome.stuck, one.id, &Placed::instance) > 0)
+        why = stuckText(outcome);
+      for (const ops::InstanceFailure& failure : outcome.failures)
+        if (failure.id == one.id) why = fmt::format("on {}: {}", failure.host, failure.problem);
+    }
+    if (!why.empty())
+      obstacles_.add({.kind = ObstacleKind::kFailedFailover,
+                      .service = one.id.service.str(),
+                      .index = one.id.index,
+                      .host = one.host.str(),
+                      .why = why});
+  }
+}
+
+void Repairs::recordStaging(const ServiceName& name, const std::vector<HostName>& candidates,
+                            const ops::Reconciled& staged) {
+  obstacles_.removeIf(name, [&](const ops::Obstacle& one) {
+    const HostName host(one.host);
+    return one.kind == ObstacleKind::kUnstaged && std::ranges::count(candidates, host) > 0 &&
+           std::ranges::count(staged.failures, host, &ops::InstanceFailure::host) == 0;
+  });
+  for (const ops::InstanceFailure& failure : staged.failures)
+    if (!failure.unreachable)
+      obstacles_.add({.kind = ObstacleKind::kUnstaged,
+                      .service = name.str(),
+                      .host = failure.host.str(),
+                      .why = failure.problem});
 }
 
 void Repairs::report(const InstanceId& first, const Result<ops::Reconciled>& done,
@@ -328,7 +403,7 @@ void Repairs::report(const InstanceId& first, const Result<ops::Reconciled>& don
   if (outcome.stuck.empty()) return;
   if (attempts.failed_on.empty())
     complain(outcome.stuck.front().host, outcome.stuck.front().instance,
-             fmt::format("no other host of its `place` can take it ({})", outcome.why_stuck));
+stuckText(outcome));
   attempts.failed_on.clear();
 }
 
@@ -382,6 +457,7 @@ void Repairs::repairDetails(const std::shared_ptr<Term>& term, const Manifest& m
   ops::reportFollowing(*operation, name, ops::Why::kLookedFor, followed);
   if (staged)
     for (const std::string& line : ops::repairLines(staged->repaired)) context_.log(line);
+  if (staged && !staged->locked_by) recordStaging(name, candidates, *staged);
   if (followed) {
     for (const Drift& one : followed->repaired)
       context_.log(fmt::format("{}: reconfigured, because it had old endpoints", one.id));
@@ -462,6 +538,9 @@ void Repairs::sweep(Millis delay) {
     findDueChecks();
     context_.slow_jobs.post("survey", Millis(0), [this, term] {
       StagingSurvey::Suspects found = staging_.run(*term, *manifests_.loaded());
+      // An earlier leader may have found these.
+      for (const auto cluster = context_.model.snapshot(); const auto& one : *cluster->obstacles)
+        if (one.kind == ObstacleKind::kUnstaged) found[ServiceName(one.service)].emplace(one.host);
       const std::lock_guard lock(mutex_);
       for (auto& [service, hosts] : found) suspects_[service].merge(hosts);
     });

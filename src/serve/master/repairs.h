@@ -13,6 +13,7 @@
 #include "serve/master/deployed_manifests.h"
 #include "serve/master/host_monitor.h"
 #include "serve/master/instance_reports.h"
+#include "serve/master/obstacle_record.h"
 #include "serve/master/reservations.h"
 #include "serve/master/staging_survey.h"
 
@@ -23,8 +24,8 @@ class Repairs {
  public:
   using Again = std::optional<Millis>;  // when to come back
 
-  Repairs(const MasterContext& context, HostMonitor& hosts, InstanceReports& reports)
-      : context_(context), hosts_(hosts), reports_(reports), manifests_(context) {}
+  Repairs(const MasterContext& context, HostMonitor& hosts, InstanceReports& reports, ObstacleRecord& obstacles)
+      : context_(context), hosts_(hosts), reports_(reports), obstacles_(obstacles), manifests_(context) {}
 
   // The states of endpoints, at once. It waits only for the registry, and needs no lock.
   [[nodiscard]] Result<Again> publishHealth(const ServiceName& name, const ServiceView& service);
@@ -53,6 +54,7 @@ class Repairs {
     std::string spec_digest;       // to which `tried` refers
     std::set<InstanceId> tried;    // see FailoverSetting
     std::vector<ops::Drift> stale_renderings;
+    std::optional<Millis> lacks_spec_since;
   };
   // What the sweep has found due, for the service's own job.
   struct Due {
@@ -68,6 +70,12 @@ class Repairs {
   ops::Snapshot snapshotOf(const ServiceName& name, const ServiceView& service);
   [[nodiscard]] Result<void> readLockInto(ops::Snapshot& snapshot) const;
   void maintain(const ServiceName& name);
+  // Null if the service has no spec, or if that cannot be read.
+  std::shared_ptr<const Manifest> loadManifest(const ServiceName& name, const ops::Desired& desired,
+                                               Attempts& attempts);
+  void recordFailures(const std::vector<ops::Drift>& due, const Result<ops::Reconciled>& done, const Attempts& attempts);
+  void recordStaging(const ServiceName& name, const std::vector<HostName>& candidates,
+                     const ops::Reconciled& staged);
   Again showLasting(const ServiceName& name, const std::vector<ops::Drift>& found,
                     Attempts& attempts);
   Again failOver(const std::shared_ptr<Term>& term, const ops::Snapshot& snapshot,
@@ -84,6 +92,7 @@ class Repairs {
   const MasterContext& context_;
   HostMonitor& hosts_;
   InstanceReports& reports_;
+  ObstacleRecord& obstacles_;
   DeployedManifests manifests_;
   StagingSurvey staging_{context_};  // only the survey's job uses it
   Reservations reservations_{context_.model};

@@ -253,7 +253,7 @@ export interface Host {
 
 export interface HostLoss {
   can_lose_any_host: boolean;
-  critical_hosts: { host: string; stuck: string[]; overcommitted: string[] }[];
+  critical_hosts: { host: string; stuck: string[]; overcommitted: string[]; without_failover?: string[] }[];
 }
 
 export interface HistoryEntry {

@@ -53,7 +53,8 @@ function HostLossAnswer({ loss }: { loss: HostLoss }) {
   if (loss.can_lose_any_host) {
     return (
       <Callout tone="good">
-        <strong>There is room to lose any one host.</strong> The others can take the instances that fail over.
+        <strong>There is room to lose any one host.</strong> The others can take the instances that have{" "}
+        <code>failover</code>. Instances without it are not replaced.
       </Callout>
     );
   }
@@ -61,11 +62,12 @@ function HostLossAnswer({ loss }: { loss: HostLoss }) {
   return (
     <Callout tone="warn">
       <strong>Not every host can be lost.</strong>
-      {loss.critical_hosts.slice(0, CRITICAL_HOSTS_SHOWN).map(({ host, stuck, overcommitted }) => (
+      {loss.critical_hosts.slice(0, CRITICAL_HOSTS_SHOWN).map(({ host, stuck, overcommitted, without_failover }) => (
         <div key={host}>
           Without <HostLink host={host} />:
           {stuck.length > 0 && ` no host could take ${stuck.join(", ")}.`}
           {overcommitted.length > 0 && ` ${overcommitted.join(", ")} would overcommit a host's memory.`}
+          {without_failover && ` ${without_failover.join(", ")} would be down, for lack of failover.`}
         </div>
       ))}
       {more > 0 && <div>And {integer(more)} more.</div>}
