@@ -1,83 +1,116 @@
 # Every master reports the whole cluster, so the rules aggregate over the masters.
+# The label `cluster` comes from the scrape configuration; see prometheus.yml.
 groups:
   - name: clusterctl
     rules:
+      # The problems as the leader sees them, or during an election as any master does.
+      - record: cluster:clusterctl_problem:max
+        expr: >-
+          max by (cluster, kind, severity, service, index, host) (
+            clusterctl_problem unless on (job, instance)
+            (clusterctl_master_leads == 0 and on (cluster) clusterctl_master_leads == 1))
       - alert: ClusterctlNoLeader
-        expr: absent(clusterctl_master_leads == 1)
+        # Dead masters leave only `up`. It is theirs if the job is named so, or if they once answered.
+        expr: >-
+          group by (cluster) (
+            clusterctl_master_leads or up{job=~"clusterctl.*"}
+            or up and on (job, instance) last_over_time(clusterctl_master_leads[1d]))
+          unless on (cluster) clusterctl_master_leads == 1
+          or absent(clusterctl_master_leads) unless on () up{job=~"clusterctl.*"}
         for: 1m
         labels: {severity: critical}
         annotations:
           summary: No master leads, so host failures are not handled.
+      - alert: ClusterctlClustersMixed
+        expr: >-
+          count(group by (cluster) (
+            clusterctl_master_info and on (job, instance) clusterctl_master_leads{cluster=""})) > 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: Several clusters are scraped without the label `cluster`, so one can hide an outage of another.
       - alert: ClusterctlNoQuorum
-        expr: max(clusterctl_registry_quorum) == 0
+        expr: max by (cluster) (clusterctl_registry_quorum) == 0
         for: 1m
         labels: {severity: critical}
         annotations:
           summary: The registry has no quorum. Run 'clusterctl registry status'.
       - alert: ClusterctlFailoverBrake
-        expr: max(clusterctl_failover_brake) == 1
+        expr: max by (cluster) (clusterctl_failover_brake) == 1
         labels: {severity: critical}
         annotations:
           summary: Too many hosts are down, and failover is on hold.
       - alert: ClusterctlHostUnreachable
-        expr: max by (host) (clusterctl_host_up) == 0
+        expr: max by (cluster, host) (clusterctl_host_up) == 0
         for: 1m
         labels: {severity: warning}
         annotations:
           summary: No master can reach {{ $labels.host }}.
       - alert: ClusterctlDiskAlmostFull
-        expr: max by (host) (clusterctl_host_disk_used_bytes / clusterctl_host_disk_size_bytes) > 0.9
+        expr: max by (cluster, host) (clusterctl_host_disk_used_bytes / clusterctl_host_disk_size_bytes) > 0.9
         for: 10m
         labels: {severity: warning}
         annotations:
           summary: The disk of {{ $labels.host }} is {{ $value | humanizePercentage }} full.
       - alert: ClusterctlServiceDown
+        # A service has no version during its first deploy.
         expr: >-
-          max by (service) (clusterctl_service_ready_instances) == 0
-          and max by (service) (clusterctl_service_desired_instances) > 0
+          max by (cluster, service) (clusterctl_service_serving_instances) == 0
+          and max by (cluster, service) (clusterctl_service_desired_instances) > 0
+          unless on (cluster, service) clusterctl_service_info{version=""}
+          or max by (cluster, service) (cluster:clusterctl_problem:max{kind="service-down"})
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: No instance of {{ $labels.service }} is ready.
+          summary: No instance of {{ $labels.service }} serves.
+      - alert: ClusterctlCriticalProblem
+        # Of any kind, also one that a later release adds. A service that is down has its alert already.
+        expr: >-
+          cluster:clusterctl_problem:max{severity="critical"}
+          unless on (cluster, service) ALERTS{alertname="ClusterctlServiceDown"}
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: There is a critical problem of the kind {{ $labels.kind }}. Run 'clusterctl status'.
       - alert: ClusterctlServiceDegraded
         expr: >-
-          0 < max by (service) (clusterctl_service_ready_instances)
-          < max by (service) (clusterctl_service_desired_instances)
+          0 < max by (cluster, service) (clusterctl_service_serving_instances)
+          < max by (cluster, service) (clusterctl_service_desired_instances)
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: Some instances of {{ $labels.service }} are not ready.
+          summary: Some instances of {{ $labels.service }} do not serve.
       - alert: ClusterctlRouteFailing
         # The proxies share a route's requests, so their rates add up.
         expr: >-
-          sum by (service, route) (max by (service, route, host) (rate(clusterctl_route_errors_total[5m])))
-          / sum by (service, route) (max by (service, route, host) (rate(clusterctl_route_requests_total[5m]))) > 0.05
-          and sum by (service, route) (max by (service, route, host) (increase(clusterctl_route_errors_total[5m]))) >= 10
+          sum by (cluster, service, route) (max by (cluster, service, route, host) (rate(clusterctl_route_errors_total[5m])))
+          / sum by (cluster, service, route) (max by (cluster, service, route, host) (rate(clusterctl_route_requests_total[5m]))) > 0.05
+          and sum by (cluster, service, route) (max by (cluster, service, route, host) (increase(clusterctl_route_errors_total[5m]))) >= 10
         for: 2m
         labels: {severity: critical}
         annotations:
           summary: "{{ $value | humanizePercentage }} of the requests to {{ $labels.route }} fail."
       - alert: ClusterctlRouteSlow
         expr: >-
-          sum by (service, route) (max by (service, route, host) (rate(clusterctl_route_response_seconds_total[5m])))
-          / sum by (service, route) (max by (service, route, host) (rate(clusterctl_route_responses_total[5m]))) > 2
+          sum by (cluster, service, route) (max by (cluster, service, route, host) (rate(clusterctl_route_response_seconds_total[5m])))
+          / sum by (cluster, service, route) (max by (cluster, service, route, host) (rate(clusterctl_route_responses_total[5m]))) > 2
         for: 10m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.route }} takes {{ $value | humanizeDuration }} on average to answer."
       - alert: ClusterctlInstanceRestarting
-        expr: max by (service, index, host) (increase(clusterctl_instance_restarts_total[15m])) > 3
+        expr: max by (cluster, service, index, host) (increase(clusterctl_instance_restarts_total[15m])) > 3
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.service }}/{{ $labels.index }} on {{ $labels.host }} keeps restarting."
       - alert: ClusterctlRolloutStuck
-        expr: max by (service) (clusterctl_service_rollout_in_progress) == 1
+        expr: max by (cluster, service) (clusterctl_service_rollout_in_progress) == 1
         for: 1h
         labels: {severity: warning}
         annotations:
           summary: The rollout of {{ $labels.service }} has not finished within an hour.
       - alert: ClusterctlJobFailed
-        expr: min by (service) (clusterctl_job_last_run_succeeded) == 0
+        expr: min by (cluster, service) (clusterctl_job_last_run_succeeded) == 0
         labels: {severity: warning}
         annotations:
           summary: The last run of {{ $labels.service }} failed.

@@ -72,8 +72,8 @@ struct AlertThreshold {
 };
 
 struct WebhookTarget {
-  TemplateText url{};     // may use {{secret.NAME}}: see model/render/secret_uses.h
-  std::string ca_file{};  // empty: the system's certificates
+  TemplateText url{};          // may use {{secret.NAME}}: see model/render/secret_uses.h
+  std::string ca_file{};       // empty: the system's certificates
   TemplateText routing_key{};  // of PagerDuty; empty for other receivers. It may use secrets too
 };
 

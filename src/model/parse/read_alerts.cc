@@ -248,8 +248,7 @@ class AlertReader {
     if (templated ? !plausible : !parsed)
       problems_.add(where, "alerts.webhook: the value is not an http:// or https:// URL",
                     "use a URL without spaces, or \"{{secret.NAME}}\"");
-    else if (!target.ca_file.empty() &&
-             (templated ? text.starts_with("http://") : !parsed->tls))
+    else if (!target.ca_file.empty() && (templated ? text.starts_with("http://") : !parsed->tls))
       problems_.add(where, "alerts.webhook: ca is set, but the URL does not use TLS",
                     "use https://, or remove ca");
   }

@@ -800,7 +800,8 @@ R"json({
         "cpu",
         "deploy",
         "deploy-failed",
-        "problem"
+        "problem",
+        "heartbeat"
        ]
       }
      },
@@ -909,12 +910,17 @@ R"json({
        {
         "type": "object",
         "additionalProperties": false,
-        "required": [
-         "url"
-        ],
         "properties": {
          "url": {
-          "description": "An `http` or `https` URL. It can use `{{secret.NAME}}` from this file's `secrets`.",
+          "description": "An `http` or `https` URL. It can use `{{secret.NAME}}` from this file's `secrets`. Default: `https://events.pagerduty.com/v2/enqueue` with `routing_key`; otherwise it is required.",
+          "type": [
+           "string",
+           "number",
+           "boolean"
+          ]
+         },
+         "routing_key": {
+          "description": "The integration key of a PagerDuty service. It selects the Events API v2, and can use `{{secret.NAME}}`.",
           "type": [
            "string",
            "number",

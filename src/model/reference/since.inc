@@ -5,6 +5,7 @@
 {"cluster", "secrets_from", "0.3.0"},
 {"cluster", "secrets_from.format", "0.4.0"},
 {"cluster", "alerts.lines", "0.9.0"},
+{"cluster", "alerts.webhook.routing_key", "0.11.0"},
 {"cluster", "backups", "0.5.0"},
 {"cluster", "ingress", "0.3.0"},
 {"cluster", "ingress.health_path", "0.4.0"},

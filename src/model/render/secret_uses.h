@@ -14,7 +14,8 @@ namespace cctl {
 SecretSources neededSecrets(const Inventory& inventory, const Manifest& manifest,
                             DeployHooks deploy_hooks = DeployHooks::kInclude);
 
-// Every secret that the service or the webhook may use. With `secrets_from`, that is any that it names.
+// Every secret that the service or the webhook may use. With `secrets_from`, that is any that it
+// names.
 SecretSources definedSecrets(const Inventory& inventory, const Manifest& manifest);
 SecretSources definedSecrets(const Inventory& inventory, const WebhookTarget& target);
 

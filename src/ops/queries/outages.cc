@@ -45,8 +45,10 @@ std::vector<Outage> describeOutages(const Inventory& inventory, const Supervisio
     if (const auto mark = supervision.down.find(host); mark != supervision.down.end())
       outage.mark = mark->second;
     for (const auto& [service, desired] : services)
-      if (std::string note = outageNote(inventory, service, inventory.findService(service), desired,
-                                        {host, outage.mark.has_value(), moves_by_itself, findFailedFailover(supervision.obstacles, service.str(), host.str())});
+      if (std::string note =
+              outageNote(inventory, service, inventory.findService(service), desired,
+                         {host, outage.mark.has_value(), moves_by_itself,
+                          findFailedFailover(supervision.obstacles, service.str(), host.str())});
           !note.empty())
         outage.notes.push_back(std::move(note));
     if (outage.mark || !outage.notes.empty()) outages.push_back(std::move(outage));

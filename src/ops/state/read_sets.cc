@@ -32,8 +32,9 @@ registry::ReadSet allEndpointRegisters(const Inventory& inventory) {
 }
 
 registry::ReadSet clusterRegisters(const Inventory& inventory) {
-  registry::ReadSet set{.keys = {"masters", kLeaderKey, "failover", kObstaclesKey, "ingress", supersededKey({})},
-                        .prefixes = {"lock/", "host/", "down/"}};
+  registry::ReadSet set{
+      .keys = {"masters", kLeaderKey, "failover", kObstaclesKey, "ingress", supersededKey({})},
+      .prefixes = {"lock/", "host/", "down/"}};
   addRegisters(set, allDesiredRegisters(inventory));
   addRegisters(set, allEndpointRegisters(inventory));
   return set;

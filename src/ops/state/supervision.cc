@@ -143,8 +143,8 @@ std::string Supervision::brake(size_t host_count) const {
 
 Result<Supervision> readSupervision(registry::Registers& live) {
   CCTL_TRY(auto registers,
-           registry::RegisterSnapshot::take(
-               live, {.keys = {kLeaderKey, kSwitchKey, kObstaclesKey}, .prefixes = {std::string(kDownPrefix)}}));
+           registry::RegisterSnapshot::take(live, {.keys = {kLeaderKey, kSwitchKey, kObstaclesKey},
+                                                   .prefixes = {std::string(kDownPrefix)}}));
   Supervision all;
   CCTL_TRY(const protocol::RegisterValue leader, registers.read(kLeaderKey));
   CCTL_TRY(all.leader, decodeLeader(leader));

@@ -63,7 +63,7 @@ struct Supervision {
   std::map<HostName, DownMark> down{};
   FailoverSwitch failover{};
   std::set<HostName> drained{};  // read only if the brake might be on
-  Obstacles obstacles{};  // of the live leader
+  Obstacles obstacles{};         // of the live leader
 
   std::string brake(size_t host_count) const;
 };

@@ -233,7 +233,12 @@ void AlertLedger::followHosts(const AlertInput& input) {
            .host = problem.host,
            .summary = fmt::format("{} {}", problem.host, problem.text.substr(0, cause)),
            .detail = detail,
-           .variant = fmt::format("{}{}", hostStateName(*input.cluster.stateOf(problem.host)), problem.failover_has_failed || (lasts && state.open.at(key).variant.ends_with(kFailoverFailed)) ? kFailoverFailed : ""),
+           .variant =
+               fmt::format("{}{}", hostStateName(*input.cluster.stateOf(problem.host)),
+                           problem.failover_has_failed ||
+                                   (lasts && state.open.at(key).variant.ends_with(kFailoverFailed))
+                               ? kFailoverFailed
+                               : ""),
            .instances =
                lasts ? std::vector<std::string>() : movableInstances(input.cluster, problem.host),
            .pages_after = problem.takes_service_down ? Millis(0) : kPageEventAfter,

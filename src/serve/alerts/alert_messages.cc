@@ -69,7 +69,8 @@ Json chatMessage(WebhookKind chat, const std::string& cluster, std::span<const A
   const std::string text = messageText(cluster, alerts);
   if (chat == WebhookKind::kDiscord)
     return {{"content", chatCodeBlock(text)}, {"allowed_mentions", {{"parse", Json::array()}}}};
-  if (chat == WebhookKind::kGoogleChat) return {{"text", chatCodeBlock(withoutMentions(text, '<'))}};
+  if (chat == WebhookKind::kGoogleChat)
+    return {{"text", chatCodeBlock(withoutMentions(text, '<'))}};
   Json message = alertMessage(cluster, alerts);
   if (chat == WebhookKind::kDiscordAsSlack)
     message["text"] = withoutMentions(message.at("text").get<std::string>(), '@');

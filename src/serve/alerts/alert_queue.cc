@@ -60,10 +60,10 @@ std::vector<Alert> AlertQueue::take(Offer offer, Millis now) {
   return fresh;
 }
 
-void AlertQueue::finish(const std::vector<Alert>& sent, const Delivery& delivery, Millis now) {
+void AlertQueue::finish(const std::vector<Alert>& sent, const AlertDelivery& delivery, Millis now) {
   const Lane lane = last_lane_ = std::exchange(sending_, std::nullopt).value_or(Lane::kNew);
   failures_in_a_row_ = delivery.sent ? 0 : failures_in_a_row_ + 1;
-  if (!delivery.sent && delivery.fault == Delivery::Fault::kUnavailable) {
+  if (!delivery.sent && delivery.fault == AlertDelivery::Fault::kUnavailable) {
     outage_.fail(now);
     not_before_ = std::max(outage_.not_before, now + delivery.retry_after);
     return;

@@ -32,7 +32,7 @@ class AlertQueue {
   // The alerts to send now. If there are any, finish() or abandon() must follow.
   std::vector<Alert> take(Offer offer, Millis now);
   // `sent` are the taken alerts that the message had room for.
-  void finish(const std::vector<Alert>& sent, const Delivery& delivery, Millis now);
+  void finish(const std::vector<Alert>& sent, const AlertDelivery& delivery, Millis now);
   void abandon() { sending_.reset(); }
   void repeatAtOnce() { repetitions_ = {}; }
 

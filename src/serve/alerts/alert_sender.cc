@@ -124,8 +124,8 @@ Result<void> AlertSender::lead(AlertInput& input) {
   const size_t dropped = limitPastEvents(of_cluster_.ledger.state, kMostPastEvents);
   lock.unlock();
   if (dropped > 0)
-    cluster_.log(fmt::format("alerts: dropped {}, because too many wait",
-                             counted(dropped, "past event")));
+    cluster_.log(
+        fmt::format("alerts: dropped {}, because too many wait", counted(dropped, "past event")));
   return {};
 }
 
@@ -199,7 +199,8 @@ void AlertSender::deliver(Source& source, Message message) {
   lock.unlock();
   std::vector<Alert> alerts = message.alerts;
   limitLinesFor(*message.inventory, rule, alerts);
-  const Delivery delivery = deliver_(rule, message.inventory->cluster, alerts, secrets, &stopping_);
+  const AlertDelivery delivery =
+      deliver_(rule, message.inventory->cluster, alerts, secrets, &stopping_);
   if (stopping_.cancelled()) return;
   message.alerts.resize(delivery.count);
   lock.lock();
@@ -219,7 +220,7 @@ void AlertSender::deliver(Source& source, Message message) {
     cluster_.log(fmt::format("{}: dropped {}", name, counted(dropped, "past event")));
 }
 
-size_t AlertSender::record(Source& source, const Message& message, const Delivery& delivery) {
+size_t AlertSender::record(Source& source, const Message& message, const AlertDelivery& delivery) {
   const LeaderAlert& rule = *message.rule;
   const std::string key = targetKey(rule);
   const WallTime now = runtime_.clock->wall();
@@ -238,8 +239,8 @@ size_t AlertSender::record(Source& source, const Message& message, const Deliver
     target.name = targetName(rule);
     target.error = printable(delivery.sent.error().message, kLongestTargetError);
   }
-  const bool is_invalid =
-      delivery.fault == Delivery::Fault::kRejected && message.alerts.size() == 1 && !is_repetition;
+  const bool is_invalid = delivery.fault == AlertDelivery::Fault::kRejected &&
+                          message.alerts.size() == 1 && !is_repetition;
   return is_invalid ? dropRejected(state, key, message.alerts.front().id)
                     : dropExpired(state, key, now);
 }

@@ -46,7 +46,7 @@ class AlertSender final : private ops::EventSink {
   AlertQueue::Offer offerFor(AlertState& state, const LeaderAlert& rule, bool leads) const;
   void deliver(Source& source, Message message);
   // Returns the number of past events that it has dropped.
-  size_t record(Source& source, const Message& message, const Delivery& delivery);
+  size_t record(Source& source, const Message& message, const AlertDelivery& delivery);
   void showOpenAlerts(const MasterView& master);
   void refreshSecrets();
   void onEvent(const ops::OpEvent& /*event*/) override {}

@@ -51,15 +51,15 @@ std::string refusalReason(std::string_view body, const Webhook& webhook,
   return printable(fmt::format("{}", fmt::join(words, " ")));
 }
 
-Delivery::Fault faultOfStatus(int status) {
-  if (status == 400 || status == 413 || status == 422) return Delivery::Fault::kRejected;
+AlertDelivery::Fault faultOfStatus(int status) {
+  if (status == 400 || status == 413 || status == 422) return AlertDelivery::Fault::kRejected;
   const bool is_busy = status == 408 || status == 429 || (status >= 502 && status <= 504);
-  return is_busy ? Delivery::Fault::kUnavailable : Delivery::Fault::kFailed;
+  return is_busy ? AlertDelivery::Fault::kUnavailable : AlertDelivery::Fault::kFailed;
 }
 
-Delivery postWebhook(const WebhookTarget& target, const std::string& cluster,
-                     const std::vector<Alert>& alerts, const SecretValues& secrets,
-                     const CancelToken* cancel) {
+AlertDelivery postWebhook(const WebhookTarget& target, const std::string& cluster,
+                          const std::vector<Alert>& alerts, const SecretValues& secrets,
+                          const CancelToken* cancel) {
   const Result<Webhook> webhook = renderWebhook(target, secrets);
   if (!webhook) return {.sent = fail(webhook.error()), .count = alerts.size()};
   const WebhookPost post = webhookPost(*webhook, cluster, alerts, SystemClock().wall());
@@ -75,24 +75,24 @@ Delivery postWebhook(const WebhookTarget& target, const std::string& cluster,
   if (!response) return {.sent = fail(response.error()), .count = post.count};
   if (response->status / 100 == 2) return {.count = post.count};
   const std::string reason = refusalReason(response->body, *webhook, secrets);
-  return {.sent = fail(Code::kFailed, "the receiver answered with status {}{}", response->status,
-                       reason.empty() ? "" : ": " + reason),
-          .count = post.count,
-          .fault = faultOfStatus(response->status),
-          .retry_after =
-              parseRetryAfter(http::findHeader(response->headers, "retry-after").value_or(""),
-                              SystemClock().wall())};
+  return {
+      .sent = fail(Code::kFailed, "the receiver answered with status {}{}", response->status,
+                   reason.empty() ? "" : ": " + reason),
+      .count = post.count,
+      .fault = faultOfStatus(response->status),
+      .retry_after = parseRetryAfter(
+          http::findHeader(response->headers, "retry-after").value_or(""), SystemClock().wall())};
 }
 
 // `count` is the number of alerts in the input.
-Delivery feedProgram(const std::vector<std::string>& argv, const std::string& input, size_t count,
-                     const CancelToken* cancel) {
+AlertDelivery feedProgram(const std::vector<std::string>& argv, const std::string& input,
+                          size_t count, const CancelToken* cancel) {
   const Result<SubprocessResult> result =
       runSubprocess({argv, input}, Deadline::in(kDeliveryTimeout), cancel);
-  Delivery delivery{.count = count, .fault = Delivery::Fault::kFailed};
+  AlertDelivery delivery{.count = count, .fault = AlertDelivery::Fault::kFailed};
   if (!result) {
     delivery.sent = fail(result.error());
-    if (result.error().code != Code::kTimeout) delivery.fault = Delivery::Fault::kUnavailable;
+    if (result.error().code != Code::kTimeout) delivery.fault = AlertDelivery::Fault::kUnavailable;
   } else if (result->exit_status != 0) {
     const std::string said = result->err.substr(0, result->err.find('\n'));
     delivery.sent = fail(Code::kFailed, "it exited with {}{}", result->exit_status,
@@ -102,8 +102,8 @@ Delivery feedProgram(const std::vector<std::string>& argv, const std::string& in
 }
 
 // The subject has only names, so nothing that a service prints reaches a header.
-Delivery sendMail(const EmailTarget& target, const std::string& cluster,
-                      const std::vector<Alert>& alerts, const CancelToken* cancel) {
+AlertDelivery sendMail(const EmailTarget& target, const std::string& cluster,
+                       const std::vector<Alert>& alerts, const CancelToken* cancel) {
   const Alert& first = alerts.front();
   std::string subject =
       fmt::format("[{}] {}{}", cluster, first.resolved ? "resolved " : "", first.event);
@@ -118,8 +118,8 @@ Delivery sendMail(const EmailTarget& target, const std::string& cluster,
                      fmt::format("{}To: {}\nSubject: {}\nMIME-Version: 1.0\n"
                                  "Content-Type: text/plain; charset=utf-8\n\n{}\n",
                                  target.from.empty() ? "" : "From: " + target.from + "\n",
-                                 fmt::join(target.to, ", "), subject, messageText(cluster, alerts)), alerts.size(),
-                     cancel);
+                                 fmt::join(target.to, ", "), subject, messageText(cluster, alerts)),
+                     alerts.size(), cancel);
 }
 
 // Values are stored under their sources, so that a master never uses those of another definition.
@@ -161,14 +161,14 @@ Millis parseRetryAfter(const std::string& value, WallTime now) {
   constexpr int64_t kMostSeconds = 3'600;
   int64_t seconds = parseInteger(value).value_or(0);
   if (std::tm date{}; ::strptime(value.c_str(), "%a, %d %b %Y %H:%M:%S GMT", &date) != nullptr)
-    seconds = ::timegm(&date) -
-              std::chrono::floor<std::chrono::seconds>(now.time_since_epoch()).count();
+    seconds =
+        ::timegm(&date) - std::chrono::floor<std::chrono::seconds>(now.time_since_epoch()).count();
   return std::chrono::seconds(std::clamp<int64_t>(seconds, 0, kMostSeconds));
 }
 
-Delivery deliverAlerts(const LeaderAlert& rule, const std::string& cluster,
-                       const std::vector<Alert>& alerts, const SecretValues& secrets,
-                       const CancelToken* cancel) {
+AlertDelivery deliverAlerts(const LeaderAlert& rule, const std::string& cluster,
+                            const std::vector<Alert>& alerts, const SecretValues& secrets,
+                            const CancelToken* cancel) {
   if (rule.on.contains(LeaderEvent::kHeartbeat) && targetKind(rule, secrets) != WebhookKind::kPlain)
     return {.sent = fail(Code::kBadInput,
                          "its URL is that of a pager or a chat, which must not get heartbeats; "
@@ -240,8 +240,9 @@ Result<SecretValues> loadAlertSecrets(ops::HostPool& hosts) {
       if (auto stored = (*host)->shim->call<protocol::StoredSecrets>(
               request, Deadline::in(ops::kRequestTimeout), hosts.cancel()))
         return std::move(stored->values);
-  return fail(Code::kNotFound,
-              "no host of `serve.hosts` has the secrets of the webhooks; run 'clusterctl alerts test'");
+  return fail(
+      Code::kNotFound,
+      "no host of `serve.hosts` has the secrets of the webhooks; run 'clusterctl alerts test'");
 }
 
 }  // namespace cctl::serve

@@ -16,7 +16,7 @@ std::string targetName(const LeaderAlert& rule);
 WebhookKind targetKind(const LeaderAlert& rule, const SecretValues& secrets);
 
 // The outcome of one message.
-struct Delivery {
+struct AlertDelivery {
   enum class Fault {
     kUnavailable,  // the target cannot take any message now
     kFailed,       // it has failed on this message, perhaps because of its content
@@ -32,9 +32,9 @@ struct Delivery {
 Millis parseRetryAfter(const std::string& value, WallTime now);
 
 // Sends one message, and blocks for at most 30 s. `secrets` has the values that a webhook needs.
-Delivery deliverAlerts(const LeaderAlert& rule, const std::string& cluster,
-                       const std::vector<Alert>& alerts, const SecretValues& secrets,
-                       const CancelToken* cancel);
+AlertDelivery deliverAlerts(const LeaderAlert& rule, const std::string& cluster,
+                            const std::vector<Alert>& alerts, const SecretValues& secrets,
+                            const CancelToken* cancel);
 
 // Once to each target. The results are by targetKey(). PagerDuty also gets the alert's end at once,
 // because no master knows of the alert.

@@ -53,7 +53,8 @@ void queueDropNotice(AlertState& state, const std::string& target, size_t count,
     const std::string id =
         fmt::format("{}/{}@{}", kUndeliveredEvent, target, since.time_since_epoch().count());
     notice = state.outbox.insert(
-        notice, {.alert = {.id = id, .event = kUndeliveredEvent, .at = since}, .targets = {target}});
+        notice,
+        {.alert = {.id = id, .event = kUndeliveredEvent, .at = since}, .targets = {target}});
   }
   notice->dropped += static_cast<int>(count);
   notice->alert.text = fmt::format("{} could not be sent here since {}; see 'clusterctl status'",
@@ -115,8 +116,8 @@ std::vector<Alert> waitingFor(const AlertState& state, const std::string& target
     if (!std::ranges::binary_search(past, i)) current.insert(one.alert.id);
   }
   if (waiting.size() > backlog)
-    std::ranges::stable_partition(waiting,
-                                  [&](const Alert& one) { return current.contains(one.id); });
+    std::stable_partition(waiting.begin(), waiting.end(),
+                          [&](const Alert& one) { return current.contains(one.id); });
   return waiting;
 }
 

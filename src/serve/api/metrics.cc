@@ -111,9 +111,11 @@ void addCapacityMetrics(const Capacity& capacity, Exposition& out) {
   }
   for (const auto& [host, outcome] : capacity.critical)
     for (const auto& [name, ids] :
-         {std::pair("stuck", &outcome.stuck), std::pair("overcommitted", &outcome.overcommitted), std::pair("without-failover", &outcome.without_failover)})
+         {std::pair("stuck", &outcome.stuck), std::pair("overcommitted", &outcome.overcommitted),
+          std::pair("without-failover", &outcome.without_failover)})
       for (const InstanceId& id : *ids)
-        out.add("instance_at_risk", "An instance that would not be replaced well if its host were lost.",
+        out.add("instance_at_risk",
+                "An instance that would not be replaced well if its host were lost.",
                 instanceLabels(id.service.str(), id.index, host.str()) + "," +
                     metricLabel("outcome", name),
                 1);

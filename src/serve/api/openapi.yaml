@@ -623,7 +623,7 @@ components:
           anyOf:
             - enum: [no-quorum, no-leader, brake, failover-paused, inventory, host, disk, registry, service-down, rollout,
                      canary, primary, crowded, instance, crashing, missed-run, difference, certificate, route, data, blocked, errors,
-                     backup, backup-gap, undelivered, locked-out]
+                     backup, backup-gap, undelivered, locked-out, failover]
             - {type: string, pattern: ^alert/, description: "alert/EVENT, an open alert that no other problem explains"}
         severity: {enum: [critical, warning]}
         service: {type: string, description: Empty if the problem is not about a service}
@@ -660,6 +660,7 @@ components:
             properties:
               id: {type: string}
               status: {const: firing}
+              severity: {enum: [critical, warning]}
               event: {type: string}
               host: {type: [string, "null"]}
               service: {type: [string, "null"]}
@@ -890,7 +891,7 @@ components:
       properties:
         hosts: {type: array, items: {$ref: "#/components/schemas/Host"}}
         host_loss:
-          description: Whether failover has room for the instances of any one host. Null until the master has read the registry.
+          description: Whether every service would outlast the loss of any one host. Null until the master has read the registry.
           type: [object, "null"]
           required: [can_lose_any_host, critical_hosts]
           properties:
@@ -905,6 +906,7 @@ components:
                   host: {type: string}
                   stuck: {type: array, items: {type: string}, description: Its instances that no host could take}
                   overcommitted: {type: array, items: {type: string}, description: Those whose new host would lack memory}
+                  without_failover: {type: array, items: {type: string}, description: "If there are any, those of services that have no `failover` and no other host"}
     EndpointPage:
       allOf: [{$ref: "#/components/schemas/Page"}]
       required: [services]

@@ -74,8 +74,9 @@ std::string differenceText(const ops::Drift& one) {
     case Wrong::kUnstaged:
       return "this host lacks the release or the secrets for a failover";
     case Wrong::kAddress:
-      return fmt::format("its endpoint is outdated: clients are sent to an old address, and not to {}",
-                         one.endpoint.value_or(Endpoint()).address);
+      return fmt::format(
+          "its endpoint is outdated: clients are sent to an old address, and not to {}",
+          one.endpoint.value_or(Endpoint()).address);
     default:
       return "its endpoint is outdated";
   }
@@ -415,8 +416,8 @@ class ServiceProblems {
   // Of the instances that keep failing on a host that is up.
   void addFailedMoves() {
     for (ClusterProblem& one : found_)
-      if (const ops::Obstacle* failure =
-              ops::findFailedFailover(*summary_.snapshot->obstacles, name_.str(), one.host, one.index);
+      if (const ops::Obstacle* failure = ops::findFailedFailover(*summary_.snapshot->obstacles,
+                                                                 name_.str(), one.host, one.index);
           failure != nullptr && one.index && one.isAboutServing())
         one.text += "; its failover has failed: " + failure->why;
   }

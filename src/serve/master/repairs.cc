@@ -345,7 +345,8 @@ void Repairs::recordFailures(const Differences& due, const Result<ops::Reconcile
     std::string why = done ? "" : done.error().message;
     if (done) {
       const ops::FailoverOutcome& outcome = done->failover;
-      if (attempts.failed_on.empty() && std::ranges::count(outcome.stuck, one.id, &Placed::instance) > 0)
+      if (attempts.failed_on.empty() &&
+          std::ranges::count(outcome.stuck, one.id, &Placed::instance) > 0)
         why = stuckText(outcome);
       for (const ops::InstanceFailure& failure : outcome.failures)
         if (failure.id == one.id) why = fmt::format("on {}: {}", failure.host, failure.problem);
@@ -402,8 +403,7 @@ void Repairs::report(const InstanceId& first, const Result<ops::Reconciled>& don
   }
   if (outcome.stuck.empty()) return;
   if (attempts.failed_on.empty())
-    complain(outcome.stuck.front().host, outcome.stuck.front().instance,
-stuckText(outcome));
+    complain(outcome.stuck.front().host, outcome.stuck.front().instance, stuckText(outcome));
   attempts.failed_on.clear();
 }
 

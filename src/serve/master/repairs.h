@@ -24,8 +24,13 @@ class Repairs {
  public:
   using Again = std::optional<Millis>;  // when to come back
 
-  Repairs(const MasterContext& context, HostMonitor& hosts, InstanceReports& reports, ObstacleRecord& obstacles)
-      : context_(context), hosts_(hosts), reports_(reports), obstacles_(obstacles), manifests_(context) {}
+  Repairs(const MasterContext& context, HostMonitor& hosts, InstanceReports& reports,
+          ObstacleRecord& obstacles)
+      : context_(context),
+        hosts_(hosts),
+        reports_(reports),
+        obstacles_(obstacles),
+        manifests_(context) {}
 
   // The states of endpoints, at once. It waits only for the registry, and needs no lock.
   [[nodiscard]] Result<Again> publishHealth(const ServiceName& name, const ServiceView& service);
@@ -73,7 +78,8 @@ class Repairs {
   // Null if the service has no spec, or if that cannot be read.
   std::shared_ptr<const Manifest> loadManifest(const ServiceName& name, const ops::Desired& desired,
                                                Attempts& attempts);
-  void recordFailures(const std::vector<ops::Drift>& due, const Result<ops::Reconciled>& done, const Attempts& attempts);
+  void recordFailures(const std::vector<ops::Drift>& due, const Result<ops::Reconciled>& done,
+                      const Attempts& attempts);
   void recordStaging(const ServiceName& name, const std::vector<HostName>& candidates,
                      const ops::Reconciled& staged);
   Again showLasting(const ServiceName& name, const std::vector<ops::Drift>& found,

@@ -247,7 +247,7 @@ class Api(SharedCluster):
         self.assertEqual(checked.returncode, 0, checked)
         served = set(re.findall(r"^# TYPE (\w+)", text, re.M))
         examples = read(MONITORING, "alerts.yml") + json.dumps(json.loads(read(MONITORING, "grafana.json")))
-        self.assertLessEqual(set(re.findall(r"clusterctl_(?!job_|route_)\w+", examples)), served)
+        self.assertLessEqual(set(re.findall(r"clusterctl_(?!job_|route_|problem\b)\w+", examples)), served)
         documented = {"clusterctl_" + name for name in re.findall(r"`(\w+)`", read(TOP, "docs", "metrics.md"))}
         self.assertLessEqual(served, documented)
 

@@ -9,12 +9,13 @@ from harness import wait_for
 
 
 class Receiver(http.server.ThreadingHTTPServer):
-    """Accepts messages while `status` is 200. With `status` None, it never answers."""
+    """Accepts messages while `status` is 200. With None it never answers, and with 400 it quotes the request."""
 
     def __init__(self, certificate=None):
         super().__init__(("127.0.0.1", 0), Handler)
         self.status = 200
         self.requests = []  # (path, status, message)
+        self.authorization = None  # of the last request
         self.closing = threading.Event()
         if certificate:
             context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
@@ -40,13 +41,17 @@ class Handler(http.server.BaseHTTPRequestHandler):
     def do_POST(self):
         status = self.server.status
         message = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
+        self.server.authorization = self.headers["Authorization"]
         self.server.requests.append((self.path, status, message))
         if status is None:
             self.server.closing.wait()
             return
+        quoted = f"{self.server.authorization} {json.dumps(message, separators=',:')}"
+        body = quoted.encode() if status == 400 else b""
         self.send_response(status)
-        self.send_header("Content-Length", "0")
+        self.send_header("Content-Length", str(len(body)))
         self.end_headers()
+        self.wfile.write(body)
 
     def log_message(self, *_):
         pass

@@ -11,6 +11,7 @@
 #include "sim/cluster/checkout.h"
 #include "sim/cluster/fibers.h"
 #include "sim/cluster/old_world.h"
+#include "sim/cluster/receivers.h"
 #include "sim/ops/invariants.h"
 #include "sim/ops/world.h"
 
@@ -22,6 +23,7 @@ struct Setup {
   Masters masters = Masters::kForeground;
   bool with_shop = false;
   bool is_old = false;
+  bool with_receivers = false;  // of alerts
 };
 
 enum class Cut { kNone, kBothWays, kReplies };
@@ -38,6 +40,7 @@ struct Mutant {
   bool hides_ancestors = false;
   bool sends_everything = false;       // every command sends its whole checkout
   bool keeps_first_inventory = false;  // a pipeline that has waited for its lock
+  bool ignores_refused_alerts = false;
 };
 
 struct Cluster {
@@ -67,6 +70,7 @@ struct Cluster {
   std::optional<TempDir> master_store;
   std::map<std::string, std::shared_ptr<const Inventory>> master_inventories;
   Fibers fibers{world};
+  Receivers receivers{*this};
   std::map<std::pair<std::string, std::string>, Cut> cuts;  // by master and host
   std::set<std::string> shutting_down;                      // their sshd refuses connections
   std::set<std::string> booted_without_shim;

@@ -61,7 +61,7 @@ Stage::Stage(Mutant mutant, Setup setup) : cluster_(std::move(mutant), setup) {
 Stage::~Stage() {
   for (SimMaster& one : masters_) {
     one.party.frozen = false;
-    cluster_.fibers.spawn(&one.party, [&one] { one.master.reset(); });
+    cluster_.fibers.spawn(&one.party, [&one] { one.stop(); });
   }
   for (const Millis end = cluster_.world.now + kLongestCommand;
        cluster_.fibers.alive() > 0 && cluster_.world.now < end;)
@@ -83,8 +83,7 @@ void Stage::supplyMasters() {
     const auto inventory = cluster_.setup.masters == Masters::kInstalled
                                ? loadInstalledBundle(cluster_, one.name)
                                : cluster_.inventoryWith(cluster_.checkout);
-    if (inventory && inventory != one.master->model().inventory())
-      one.master->setInventory(inventory);
+    if (inventory) one.supply(cluster_, inventory);
   }
   cluster_.fibers.at(cluster_.world.now + Millis(2'000), nullptr, [this] { supplyMasters(); });
 }
@@ -118,6 +117,8 @@ void Stage::play(const std::string& event) {
   cluster_.log("EVENT " + event);
   if (verb == "compare")
     return compareTwinRuns(cluster_, CommandLine(event.substr(verb.size())), cluster_.checkout);
+  if (verb == "fail-receiver")
+    return cluster_.receivers.fail(words.at(1), words.at(2), Millis(std::stoi(words.at(3))));
   if (verb != "$" && verb != "edit") requests_.onFault();
   if (verb == "$")
     startCommand(CommandLine(event.substr(1)));
@@ -211,7 +212,7 @@ bool Stage::playOnMaster(const Words& words) {
   one->party.frozen = words[0] == "freeze";
   if (words[0] != "restart-master") return words[0] == "freeze" || words[0] == "heal";
   ended_masters_.splice(ended_masters_.end(), masters_, one);
-  cluster_.fibers.spawn(&one->party, [one] { one->master.reset(); });
+  cluster_.fibers.spawn(&one->party, [one] { one->stop(); });
   masters_.emplace_back(cluster_, words[1]);
   return true;
 }

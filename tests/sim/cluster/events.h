@@ -7,6 +7,7 @@
 //   freeze MASTER | heal MASTER | restart-master MASTER | switchover
 //   back-up-registry | restore-registry | kill-command | interrupt-command | kill-waiter
 //   edit secret|variable|setting|more|fewer|route|process|alerts
+//   fail-receiver NAME HOW MS (see receivers.h)
 //   compare COMMAND (see twin_runs.h)
 //   $ COMMAND [OPTION...] [--outdated] [--scaled] [--colleague] [--lock-wait]
 //

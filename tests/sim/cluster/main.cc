@@ -10,6 +10,7 @@
 //   cluster_sim replica-set ...       the same, with a service whose primary changes
 //   cluster_sim health ...      `run` or `play`, with lapses, leaks and `undrain --back`
 //   cluster_sim incidents ...   the same, with `scale`, drained instances and `--interrupt`
+//   cluster_sim paging ...      the same, with receivers of alerts that fail
 //   cluster_sim health-rules    the fixed schedules of health_rules.cc
 //   cluster_sim backups remedies   the table of remedy_table.cc
 #include <fmt/format.h>
@@ -75,7 +76,9 @@ int simulateCluster(std::vector<std::string> words) {
   if (databaseHasBackups()) words.erase(words.begin());
   webHasHealthRules() = !words.empty() && words.front() == "health";
   schedulesHaveIncidents() = !words.empty() && words.front() == "incidents";
-  if (webHasHealthRules() || schedulesHaveIncidents()) words.erase(words.begin());
+  schedulesHaveReceivers() = !words.empty() && words.front() == "paging";
+  if (webHasHealthRules() || schedulesHaveIncidents() || schedulesHaveReceivers())
+    words.erase(words.begin());
   const std::string mode = words.empty() ? "" : words.front();
   if (mode == "play" && words.size() == 2) return playEvents(words[1]);
   if (mode == "remedies") return runRemedyTable() == 0 ? 0 : 1;

@@ -121,6 +121,10 @@ std::vector<MutantTrial> repairMutants() {
       {"reconfigure dependent services",
        {{Wrong::kStaleRendering}},
        "power-off host1; wait 4000; $ deploy web 2 --skip-unreachable; wait 20000; boot host1"},
+      {"send a refused alert again",
+       {.ignores_refused_alerts = true},
+       "with receivers; fail-receiver pagerduty down 900000; power-off host5; wait 700000; "
+       "restart-master master1"},
       {"push endpoints", {{}, true}, "power-off host4"},
       {"recover",
        {{Wrong::kStaleLock, Wrong::kInterrupted, Wrong::kNotStarted, Wrong::kUnrecordedMove}},

@@ -396,10 +396,18 @@ bool sharesOneHost(const ops::Desired& desired) {
   return hosts.size() > 1 && *hosts.begin() == *hosts.rbegin();
 }
 
+bool isAllDrained(const World& world, const std::string& service) {
+  const ops::Desired desired = world.desired(service);
+  return std::ranges::all_of(desired.placement, [&](const auto& one) {
+    return desired.held.contains(one.first) || ops::isDrained(world.endpoints(service), one.first);
+  });
+}
+
 // Only what the simulator has broken and not healed may be a problem.
 void checkNoProblems(const Observer& see, Violations& found) {
   for (const serve::ClusterProblem& one : see.problems) {
     if (one.kindName() == "crowded" && sharesOneHost(see.world.desired(one.service))) continue;
+    if (one.kindName() == "service-down" && isAllDrained(see.world, one.service)) continue;
     const bool is_real = one.kindName() == "failover-paused" || one.kindName() == "brake"
                              ? !see.mayMove()
                              : !one.host.empty() && (!see.isUsable(one.host) ||

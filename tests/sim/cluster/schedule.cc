@@ -144,6 +144,12 @@ constexpr Pattern kIncidentPatterns[] = {
     {1, "$ deploy {s} {v}; wait 700; $ rollback {s} --interrupt --colleague"},
 };
 
+constexpr Pattern kPagingPatterns[] = {
+    {1, "freeze {m}; wait 6000; heal {m}"}, {1, "restart-master {m}"},
+    {1, "break {b} web; wait 15000"},       {1, "break host5 db; wait 15000; heal host5"},
+    {1, "power-off {b}; wait 35000"},
+};
+
 class Dice {
  public:
   explicit Dice(uint64_t seed) : random_(seed) {}
@@ -153,7 +159,14 @@ class Dice {
     return all.begin()[below(all.size())];
   }
 
+  std::string failureOfReceiver() {
+    const char* name = oneOf({"chat", "alertmanager", "pagerduty"});
+    const char* how = oneOf({"down", "busy", "broken", "invalid", "mute", "restart"});
+    return fmt::format("fail-receiver {} {} {}", name, how, 1'000 + below(120'000));
+  }
+
   std::string event(bool with_shop) {
+    if (schedulesHaveReceivers() && below(4) == 0) return failureOfReceiver();
     size_t total = 0;
     for (const Pattern& one : kPatterns) total += static_cast<size_t>(one.weight);
     const Pattern* pattern = kPatterns;
@@ -165,6 +178,8 @@ class Dice {
       pattern = &kHealthPatterns[below(std::size(kHealthPatterns))];
     else if (schedulesHaveIncidents() && below(3) == 0)
       pattern = &kIncidentPatterns[below(std::size(kIncidentPatterns))];
+    else if (schedulesHaveReceivers() && below(4) == 0)
+      pattern = &kPagingPatterns[below(std::size(kPagingPatterns))];
     else if (databaseHasBackups() && !clusterHasReplicaSet() && below(4) == 0)
       pattern = &kRestorePatterns[below(std::size(kRestorePatterns))];
     const char* host = oneOf({"host1", "host2", "host3", "host4", "host4", "host5", "host5"});
@@ -200,7 +215,7 @@ Setup setupOf(const std::string& event) {
   return {has("no-masters")          ? Masters::kNone
           : has("installed-masters") ? Masters::kInstalled
                                      : Masters::kForeground,
-          has("shop"), has("history")};
+          has("shop"), has("history"), has("receivers")};
 }
 
 // A follower may be about to push what a retry has just written.
@@ -236,6 +251,8 @@ Schedule randomSchedule(uint64_t seed) {
   Schedule schedule = {fmt::format("with{}{}{}",
                                    dice.oneOf({"", " installed-masters", " no-masters"}),
                                    with_shop ? " shop" : "", seed % 3 == 0 ? " history" : "")};
+  if (schedulesHaveReceivers())
+    schedule = {with_shop ? "with installed-masters shop receivers" : "with receivers"};
   const size_t backup_at = dice.below(kEventsPerSchedule * 8);
   const size_t restore_at = backup_at + 1 + dice.below(kEventsPerSchedule / 2);
   for (size_t i = 0; i < kEventsPerSchedule; ++i) {
@@ -263,7 +280,13 @@ Played playSchedule(const Schedule& schedule, const Mutant& mutant) {
   stage.stabilize();
   cluster.log("stable from now on");
   stage.settle(kStableFor);
+  const auto check_receivers = [&] {
+    if (cluster.setup.with_receivers)
+      appendTo(cluster.violations, cluster.receivers.checkAgreement());
+  };
+  check_receivers();
   Violations found = checkEnd(stage, static_cast<size_t>(cluster.world.commands));
+  check_receivers();  // the advice has ended the outages
   found.insert(found.end(), cluster.violations.begin(), cluster.violations.end());
   return {std::move(found), cluster.trace};
 }

@@ -163,6 +163,11 @@ class MasterRegisters final : public registry::Registers {
   const std::string master_;
 };
 
+std::shared_ptr<const Inventory> inventoryOfMaster(
+    const Cluster& cluster, const std::shared_ptr<const Inventory>& inventory) {
+  return cluster.setup.with_receivers ? Receivers::addTargets(*inventory) : inventory;
+}
+
 }  // namespace
 
 SimMaster::SimMaster(Cluster& cluster, std::string master_name)
@@ -181,7 +186,24 @@ SimMaster::SimMaster(Cluster& cluster, std::string master_name)
   options.runtime.make_jobs = [this, &cluster](const serve::JobOptions&) {
     return std::make_unique<FiberJobs>(cluster, party);
   };
-  master = serve::Master::start(cluster.world.inventory(), *dialer, std::move(options));
+  const serve::MasterRuntime runtime = options.runtime;
+  supplied = cluster.world.inventory();
+  master = serve::Master::start(inventoryOfMaster(cluster, supplied), *dialer, std::move(options));
+  if (cluster.setup.with_receivers)
+    alerts = std::make_unique<serve::AlertSender>(
+        *master, runtime,
+        [&cluster](const LeaderAlert& rule, const auto&, const auto& due, const auto&,
+                   const auto*) { return cluster.receivers.receive(rule, due); });
+}
+
+void SimMaster::supply(const Cluster& cluster, const std::shared_ptr<const Inventory>& inventory) {
+  if (std::exchange(supplied, inventory) != inventory)
+    master->setInventory(inventoryOfMaster(cluster, inventory));
+}
+
+void SimMaster::stop() {
+  alerts.reset();
+  master.reset();
 }
 
 }  // namespace cctl::opsim

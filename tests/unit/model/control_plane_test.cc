@@ -3,7 +3,9 @@
 
 #include "inventory_fixture.h"
 #include "marked_problem.h"
+#include "model/reference/key_versions.h"
 #include "model/render/secret_uses.h"
+#include "model/render/webhooks.h"
 
 namespace cctl::control_plane_test {
 namespace {
@@ -51,6 +53,13 @@ TEST_CASE("control plane: a wrong value is one error at its line and column") {
       {alert + "webhook: ^'{{secret.hook}}'}]", "hook"},
       {alert + "webhook: ^{ca: a}}]", "alerts.webhook.url is missing"},
       {alert + "webhook: {url: ^'http://a', ca: a}}]", "the URL does not use TLS"},
+      {alert + "webhook: {routing_key: ^''}}]", "routing_key: the value is empty"},
+      {"alerts: [{on: ^[heartbeat, crash], exec: [/a]}]", "cannot be combined"},
+      {"alerts: [{on: [heartbeat], email: ^a@b}]", "every minute"},
+      {"alerts: [{on: [heartbeat], webhook: ^{routing_key: k}}]", "every minute"},
+      {"alerts: [{on: [heartbeat], webhook: ^'http://a/api/v2/alerts'}]", "every minute"},
+      {"alerts: [{on: [heartbeat], webhook: ^'https://hooks.slack.com/x'}]", "every minute"},
+      {"alerts: [{on: [^heartbeat], host_exec: [/a]}]", "only a master detects heartbeat"},
       {alert + "email: ^{from: a@b}}]", "alerts.email.to is missing"},
       {alert + "email: ^-oQ}]", "is not a mail address"},
       {alert + "email: {to: a@b, from: ^\"a\\nBcc: b\"}}]", "is not a mail address"},
@@ -131,11 +140,32 @@ alerts:
   const auto& webhook = std::get<WebhookTarget>(alert.target);
   CHECK(webhook.ca_file == "inv/ca.pem");
   CHECK(neededAlertSecrets(inventory).size() == 1);
-  CHECK(renderWebhookUrl(webhook, {{"hook", "https://a/b?c=d&e"}}).value() == "https://a/b?c=d&e");
-  CHECK(!renderWebhookUrl(webhook, {}));
-  const auto wrong = renderWebhookUrl(webhook, {{"hook", "hunter22"}});
+  CHECK(renderWebhook(webhook, {{"hook", "https://a/b?c=d&e"}}).value().url == "https://a/b?c=d&e");
+  CHECK(!renderWebhook(webhook, {}));
+  const auto wrong = renderWebhook(webhook, {{"hook", "hunter22"}});
   REQUIRE(!wrong);
   CHECK(wrong.error().message.find("hunter22") == std::string::npos);
+}
+
+TEST_CASE("control plane: pagers, credentials and heartbeats need masters of 0.11.0") {
+  for (const std::string rule : {"on: [problem], webhook: {routing_key: '{{secret.key}}'}",
+                                 "on: [problem], webhook: 'https://ops:{{secret.key}}@a.test/'",
+                                 "on: [heartbeat], webhook: 'https://a.test/{{secret.key}}'"}) {
+    const Inventory inventory =
+        clusterWith("secrets: {key: {env: KEY}}\nalerts: [{" + rule + "}]\n");
+    CHECK(neededAlertSecrets(inventory).size() == 1);
+    CHECK_FALSE(checkMastersAccept("0.10.0-0123456789ab", versionedUsesOfCluster(inventory)));
+    CHECK(checkMastersAccept("0.11.0-0123456789ab", versionedUsesOfCluster(inventory)));
+  }
+}
+
+TEST_CASE("control plane: only the credentials before the host leave a webhook's URL") {
+  const Webhook split = splitWebhookUrl("https://ops:p%2Fw@d@am.test/x/api/v2/alerts?a=@");
+  CHECK(split.url == "https://am.test/x/api/v2/alerts?a=@");
+  CHECK(split.credentials == "ops:p/w@d");
+  CHECK(split.kind() == WebhookKind::kAlertmanager);
+  CHECK(splitWebhookUrl("https://token@a.test").credentials == "token:");
+  CHECK(splitWebhookUrl("https://a.test/@ops").credentials.empty());
 }
 
 }  // namespace

@@ -30,7 +30,7 @@ TEST_CASE("alert lines: a target gets only those that one of its rules asks for"
 TEST_CASE("alert lines: every chat shows them as plain text, and drops the oldest to fit") {
   Alert alert{.event = "crash", .text = "exit 3", .lines = {"``` @here <!all>"}};
   const auto body = [&](const std::string& url) {
-    return Json::parse(webhookPost("https://" + url, "c", std::vector{alert}).body);
+    return Json::parse(webhookPost({"https://" + url}, "c", std::vector{alert}, {}).body);
   };
   CHECK(body("hooks.slack.com/x")["text"] == "[c] crash: exit 3\n```\n`'` @here &lt;!all&gt;\n```");
   CHECK(body("discord.com/x/slack")["text"] ==

@@ -3,7 +3,6 @@
 #include "base/append.h"
 #include "serve/alerts/alert_ledger.h"
 #include "serve/alerts/alert_messages.h"
-#include "serve/alerts/alert_queue.h"
 #include "serve/alerts/alert_targets.h"
 #include "serve/alerts/deploy_events.h"
 #include "unit/serve/fake_cluster.h"
@@ -30,7 +29,7 @@ class AlertWorld {
     cluster.model().setInventory(std::make_shared<const Inventory>(inventory));
     cluster.deploy("web", 2);
     changeMaster([](MasterView& master) { master.leads = true; });
-    ledger.adopt({now});
+    ledger.state = {now};
     turn();
   }
 
@@ -73,9 +72,10 @@ class AlertWorld {
   }
 
   void changeLeader() {
-    REQUIRE(writeAlertState(cluster.registers(), ledger.state));
+    const uint64_t revision = cluster.registers().read("alerts").value().revision;
+    REQUIRE(writeAlertState(cluster.registers(), ledger.state, revision).value().swapped);
     ledger = {};
-    ledger.adopt(readAlertState(cluster.registers(), now).value());
+    ledger.state = readAlertState(cluster.registers(), now).value();
   }
 
   test::FakeCluster cluster{3};
@@ -85,27 +85,39 @@ class AlertWorld {
   std::vector<Alert> sent;
 };
 
-TEST_CASE("alerts: a failing target is a problem, and gets a notice of what it has missed") {
-  AlertWorld world;
-  const LeaderAlert rule = world.cluster.model().inventory()->leader_alerts.front();
-  const Result<void> refused = fail(Code::kFailed, "no such program");
-  const auto problems = [&] {
-    world.cluster.model().setAlerts(openAlertsOf(world.ledger.state));
-    return currentProblems(summarize(world.cluster.model().snapshot(), world.now));
-  };
-  world.ledger.noteDelivery(rule, refused, {}, world.now);
-  CHECK(problems().empty());
-  world.ledger.noteDelivery(rule, refused, {{"a"}, {"b"}}, world.now);
-  world.changeLeader();
-  REQUIRE(problems().size() == 1);
-  CHECK(problems()[0].kindName() == "undelivered");
-  CHECK(problems()[0].text == "the leader cannot send alerts by exec /bin/page: no such program");
-  world.ledger.noteDelivery(rule, refused, {world.ledger.state.outbox.at(0).alert, {"c"}},
-                            world.now);
-  REQUIRE(world.ledger.state.outbox.size() == 1);
-  CHECK(world.ledger.state.outbox[0].alert.text.starts_with("3 alerts could not be sent"));
-  world.ledger.noteDelivery(rule, {}, {}, world.now);
-  CHECK(problems().empty());
+TEST_CASE_FIXTURE(AlertWorld, "alerts: a failing target is a problem") {
+  ledger.state.failing["key"] = {"exec /bin/page", "no such program", now};
+  changeLeader();
+  cluster.model().setAlerts(openAlertsOf(ledger.state));
+  const ClusterProblems problems = currentProblems(summarize(cluster.model().snapshot(), now));
+  REQUIRE(problems.size() == 1);
+  CHECK(problems[0].kindName() == "undelivered");
+  CHECK(problems[0].text == "the leader cannot send alerts by exec /bin/page: no such program");
+}
+
+TEST_CASE_FIXTURE(AlertWorld, "alerts: a promised failover that fails is corrected once") {
+  cluster.setHostState("host2", HostState::kDown);
+  CHECK(turn() == Messages{"host-down"});
+  for (const char* why : {"no room", "on host3: crashed"}) {
+    cluster.model().updateObstacles([&](ops::Obstacles& all) {
+      all = {{.service = "web", .index = 1, .host = "host2", .why = why}};
+    });
+    turn();
+    cluster.model().updateObstacles([](ops::Obstacles& all) { all.clear(); });
+    turn();
+  }
+  REQUIRE(sent.size() == 2);
+  CHECK(sent[1].id == sent[0].id);
+  CHECK(sent[1].text.find("web/1: failover has failed, and is being retried: no room") !=
+        std::string::npos);
+}
+
+TEST_CASE_FIXTURE(AlertWorld, "alerts: the first message of a crash loop has its severity") {
+  cluster.setState("web", 0, protocol::InstanceState::kFailed);
+  journal("crash-loop");
+  REQUIRE(turn() == Messages{"crash-loop"});
+  CHECK(sent[0].severity() == "critical");
+  CHECK_FALSE(sent[0].had_other_severity);
 }
 
 TEST_CASE("alerts: the entries of a history become deploy events") {
@@ -340,32 +352,14 @@ TEST_CASE_FIXTURE(AlertWorld, "alerts: a planned restart that is stuck pages") {
   CHECK(after(90).size() == 1);
 }
 
-TEST_CASE("alerts: a target gets groups, and a dead one is retried a bounded number of times") {
-  std::vector<PendingAlert> outbox = {{{"first"}, {"live", "dead"}}};
-  AlertQueue live("live");
-  Millis now{0};
-  CHECK(live.take(outbox, now).empty());
-  outbox.push_back({{"second"}, {"live", "dead"}});
-  now += AlertQueue::kGroupWait;
-  CHECK(live.take(outbox, now).size() == 2);
-  CHECK(live.take(outbox, now).empty());
-  live.finish(outbox, true, now);
-  CHECK(outbox.front().targets == Messages{"dead"});
-  AlertQueue dead("dead");
-  int attempts = 0;
-  for (; !outbox.empty() && now < Millis(3'600'000); now += Millis(500))
-    if (!dead.take(outbox, now).empty())
-      CHECK(dead.finish(outbox, false, now) == (++attempts == AlertQueue::kMostAttempts));
-  CHECK(attempts == AlertQueue::kMostAttempts);
-}
-
 TEST_CASE(
     "alerts: an outbox beyond a register's size is stored in part, and Slack markup is escaped") {
   AlertWorld world;
   const Alert alert{"id", "crash", "", "", "<!channel> " + std::string(900, 'x')};
   world.ledger.state.outbox.assign(1'000, {alert, {"target"}});
   world.changeLeader();
-  CHECK(world.ledger.state.outbox.size() == 125);  // halved until it fits
+  REQUIRE(world.ledger.state.outbox.size() == 126);  // halved until it fits
+  CHECK(world.ledger.state.outbox.back().alert.text.starts_with("875 alerts could not be sent"));
   CHECK(alertMessage("demo", std::vector{alert})
             .at("text")
             .get<std::string>()
@@ -385,6 +379,8 @@ TEST_CASE_FIXTURE(AlertWorld, "alerts: a certificate that turns critical pages a
   CHECK(lasting(false, 20) == 1);
   CHECK(lasting(true, 5) == 1);
   CHECK(sent.back().id == sent.front().id);
+  CHECK(sent.front().severity() == "warning");
+  CHECK((sent.back().critical && sent.back().had_other_severity));
   changeLeader();
   CHECK(lasting(false, 20) == 0);
   CHECK(lasting(true, 5) == 0);
@@ -433,7 +429,7 @@ TEST_CASE_FIXTURE(AlertWorld,
 TEST_CASE("alerts: the URL chooses the message, and a log mentions nobody") {
   const std::vector<Alert> alerts = {{.event = "crash", .text = "``` @here <users/all> \xff"}};
   const auto body = [&](const std::string& url) {
-    return Json::parse(webhookPost("https://" + url, "c", alerts).body);
+    return Json::parse(webhookPost({"https://" + url}, "c", alerts, {}).body);
   };
   const Json standard = Json::parse(dumpJson(alertMessage("c", alerts)));
   for (const char* url : {"hooks.slack.com/services/x", "a.webhook.office.com/webhookb2/x",
@@ -461,21 +457,10 @@ TEST_CASE("alerts: those that do not fit into a chat's message wait for the next
        std::map<std::string, size_t>{{"https://discord.com/api/webhooks/1/x", 2'000},
                                      {"https://a.logic.azure.com/x", 28'000},
                                      {"https://chat.googleapis.com/x", 32'000}}) {
-    std::vector<PendingAlert> outbox(12);
-    for (size_t i = 0; i < outbox.size(); ++i)
-      outbox[i] = {{.id = std::to_string(i), .text = std::string(900, '<')}, {"chat"}};
-    AlertQueue queue("chat");
-    size_t delivered = 0;
-    for (Millis now{0}; !outbox.empty(); now += AlertQueue::kBetweenMessages) {
-      const std::vector<Alert> due = queue.take(outbox, now);
-      if (due.empty()) continue;
-      const WebhookPost post = webhookPost(url, "c", due);
-      CHECK(post.body.size() <= limit);
-      delivered += post.count;
-      queue.limitTo(post.count);
-      queue.finish(outbox, true, now);
-    }
-    CHECK(delivered == 12);
+    const std::vector<Alert> due(50, {.text = std::string(900, '<')});
+    const WebhookPost post = webhookPost({url}, "c", due, {});
+    CHECK(post.body.size() <= limit);
+    CHECK((post.count > 0 && post.count < due.size()));
   }
 }
 

@@ -127,5 +127,16 @@ TEST_CASE_FIXTURE(SizedCluster, "capacity: the answer is kept until something ch
     CHECK_MESSAGE(text.find(line) != std::string::npos, line);
 }
 
+TEST_CASE_FIXTURE(SizedCluster,
+                  "capacity: the only host of a service without failover is critical") {
+  add("pair", {"host1", "host2"}, "");
+  CHECK(capacityOf(*cluster.model().snapshot()).critical.empty());
+  add("single", {"host3"}, "");
+  const Json loss = hostLossJson(capacityOf(*cluster.model().snapshot()).critical);
+  CHECK(loss["can_lose_any_host"] == false);
+  REQUIRE(loss["critical_hosts"].size() == 1);
+  CHECK(loss["critical_hosts"][0]["without_failover"] == Json::array({"single/0"}));
+}
+
 }  // namespace
 }  // namespace cctl::serve

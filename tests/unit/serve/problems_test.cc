@@ -302,6 +302,51 @@ TEST_CASE_FIXTURE(ThreeInstances, "a lapse alerts after a minute, or once no ins
   CHECK((first().critical && first().alert));
 }
 
+TEST_CASE_FIXTURE(ThreeInstances, "a service of which nothing serves is a problem") {
+  const auto change = [&](const std::function<void(ServiceView&)>& edit) {
+    cluster.changeService("web", edit);
+    return problems();
+  };
+  const auto publish = [&](EndpointState state) {
+    return change([&](ServiceView& web) {
+      for (Endpoint& one : web.endpoints.endpoints) one.state = state;
+    });
+  };
+  CHECK(publish(EndpointState::kUnhealthy) == "!service-down//web/ ");
+  CHECK(publish(EndpointState::kDraining) == "!service-down//web/ ");
+  CHECK(health() == ServiceHealth::kDown);
+  CHECK(change([](ServiceView& web) { web.desired.held[0]; }) == "!service-down//web/ ");
+  CHECK(first().text == "no instance serves: web/1, web/2 are drained");
+  CHECK(first().next.at(0).command == "clusterctl undrain web/1");
+  SUBCASE("not if it is stopped") {
+    CHECK(change([](ServiceView& web) { web.desired.held[1] = web.desired.held[2]; }).empty());
+  }
+  SUBCASE("not during its first deploy") {
+    CHECK(change([](ServiceView& web) {
+            web.desired.rolling_to = std::exchange(web.desired.version, "");
+          }).empty());
+  }
+}
+
+TEST_CASE_FIXTURE(ThreeInstances, "what would prevent a failover is a problem") {
+  using Kind = ops::Obstacle::Kind;
+  const auto with = [&](Kind kind, const char* host) {
+    cluster.model().updateObstacles([&](ops::Obstacles& all) {
+      all = {{.kind = kind, .service = "web", .index = 1, .host = host, .why = "the reason"}};
+    });
+    return problems();
+  };
+  CHECK(with(Kind::kMissingSpec, "") == "failover//web/ ");
+  CHECK(with(Kind::kUnreadableSpec, "") == "failover//web/ ");
+  CHECK(first().next.at(0).command == "clusterctl serve --install");
+  CHECK(with(Kind::kUnstaged, "host2") == "failover/host2/web/ ");
+  cluster.setState("web", 1, protocol::InstanceState::kFailed);
+  CHECK(with(Kind::kFailedFailover, "host2") == "!instance/host2/web/1 ");
+  CHECK(first().text.ends_with("its failover has failed: the reason"));
+  cluster.setHostState("host2", HostState::kDown);
+  CHECK(with(Kind::kUnstaged, "host2") == "!host/host2// ");
+}
+
 TEST_CASE_FIXTURE(ThreeInstances, "a job's missed run is a problem") {
   cluster.model().updateHost(HostName("host2"), [](HostView& host) {
     host.instances.front().job.emplace().missed_run = WallTime(Millis(1'000));

@@ -1,0 +1,157 @@
+#include "sim/cluster/receivers.h"
+
+#include <nlohmann/json.hpp>
+#include <set>
+
+#include "serve/alerts/alert_messages.h"
+#include "sim/cluster/cluster.h"
+
+namespace cctl::opsim {
+namespace {
+
+constexpr Millis kReceiverAnswersAfter{40};
+constexpr Millis kReceiverAsksForPause{20'000};
+constexpr Millis kReceiversAgreeWithin{240'000};
+
+const std::map<std::string, LeaderAlert>& receiverRules() {
+  using enum LeaderEvent;
+  static const std::map<std::string, LeaderAlert> rules = {
+      {"chat",
+       {.on = {kProblem, kHostDown, kCrash, kCrashLoop, kFailover},
+        .target = WebhookTarget{.url = {"http://chat.test/", {}}}}},
+      {"alertmanager",
+       {.on = {kProblem, kHostDown},
+        .target = WebhookTarget{.url = {"http://alertmanager.test/api/v2/alerts", {}}}}},
+      {"pagerduty",
+       {.on = {kProblem, kFailover},
+        .target = WebhookTarget{.url = {"http://pagerduty.test/", {}}, .routing_key = {"k", {}}}}}};
+  return rules;
+}
+
+bool isOfOneTimeEvent(const std::string& id) {
+  return id.starts_with("crash/") || id.starts_with("failover/host") ||
+         id.starts_with("failover-failed/") || id.starts_with("undelivered/");
+}
+
+}  // namespace
+
+bool& schedulesHaveReceivers() {
+  static bool have = false;
+  return have;
+}
+
+std::shared_ptr<const Inventory> Receivers::addTargets(const Inventory& inventory) {
+  const auto with_targets = std::make_shared<Inventory>(inventory);
+  for (const auto& [name, rule] : receiverRules()) with_targets->leader_alerts.push_back(rule);
+  return with_targets;
+}
+
+void Receivers::fail(const std::string& name, const std::string& how, Millis span) {
+  Receiver& receiver = receivers_[name];
+  receiver.failure = how;
+  receiver.fails_until = cluster_.world.now + span;
+  if (how == "restart" && name == "alertmanager") receiver.open.clear();
+}
+
+std::string Receivers::leaderRecord() const { return cluster_.world.read("leader").value.text; }
+
+void Receivers::accept(const std::string& name, const Json& message, bool is_answered) {
+  Receiver& receiver = receivers_[name];
+  const auto set = [&](const std::string& id, bool is_open) {
+    receiver.open[id] = is_open ? WallTime::max() : WallTime::min();
+  };
+  if (name == "pagerduty") {
+    const std::string key = message.at("dedup_key");
+    return set(key.substr(key.find('/') + 1), message.at("event_action") == "trigger");
+  }
+  if (name == "alertmanager") {
+    for (const Json& alert : message)
+      receiver.open[fmt::format("{} {}", alert.at("labels").at("id").get<std::string>(),
+                                alert.at("labels").at("severity").get<std::string>())] =
+          parseTime(alert.at("endsAt").get<std::string>()).value();
+    return;
+  }
+  for (const Json& alert : message.at("alerts")) {
+    const std::string id = alert.at("id");
+    set(id, alert.at("status") == "firing");
+    // A leader may die before it has stored an answer. An alert can turn critical several times.
+    const std::string read = is_answered ? dumpJson(alert) + leaderRecord() : "";
+    if (std::exchange(receiver.last_read[id], read) == read && is_answered &&
+        read.find("has become critical") == std::string::npos)
+      cluster_.reportOnce("chat", "it has got this again: " + dumpJson(alert));
+  }
+}
+
+serve::AlertDelivery Receivers::receive(const LeaderAlert& rule,
+                                        const std::vector<serve::Alert>& alerts) {
+  using Fault = serve::AlertDelivery::Fault;
+  const std::string name = std::ranges::find_if(receiverRules(), [&](const auto& one) {
+                             return serve::targetKey(one.second) == serve::targetKey(rule);
+                           })->first;
+  Receiver& receiver = receivers_[name];
+  const Millis now = cluster_.world.now;
+  const std::string failure = now < receiver.fails_until ? receiver.failure : "";
+  const serve::WebhookPost post =
+      serve::webhookPost(renderWebhook(std::get<WebhookTarget>(rule.target), {}).value(), "sim",
+                         alerts, cluster_.world.wall());
+  cluster_.log(fmt::format("{} gets {} {}", name, post.body, failure));
+  // Each master sends the alert of a lost quorum by itself.
+  const bool is_of_leader =
+      !alerts.front().id.starts_with("quorum-lost") && alerts.front().event != "undelivered";
+  if (is_of_leader && now < receiver.wants_pause_until && receiver.paused_leader == leaderRecord())
+    cluster_.reportOnce(name, "its Retry-After was not heeded");
+  if (failure.empty() || failure == "mute") accept(name, Json::parse(post.body), failure.empty());
+  if (failure == "busy" && is_of_leader) {
+    receiver.wants_pause_until = now + kReceiverAsksForPause;
+    receiver.paused_leader = leaderRecord();
+  }
+  cluster_.fibers.wait(kReceiverAnswersAfter);
+  if (failure.empty() || cluster_.mutant.ignores_refused_alerts) return {.count = post.count};
+  return {.sent = cctl::fail(Code::kFailed, "{}", failure),
+          .count = post.count,
+          .fault = failure == "broken"    ? Fault::kFailed
+                   : failure == "invalid" ? Fault::kRejected
+                                          : Fault::kUnavailable,
+          .retry_after = failure == "busy" ? kReceiverAsksForPause : Millis(0)};
+}
+
+Violations Receivers::findDisagreement() const {
+  const Json state = Json::parse(cluster_.world.read("alerts").value.text);
+  Violations found;
+  for (const auto& [name, rule] : receiverRules()) {
+    std::set<std::string> wanted;
+    for (const Json& open : state.at("open")) {
+      const auto notified = open.value("notified", std::set<std::string>());
+      std::string id = open.at("alert").at("id");
+      if (name == "alertmanager") id += open.value("critical", false) ? " critical" : " warning";
+      if (notified.contains(serve::targetKey(rule))) wanted.insert(id);
+    }
+    std::set<std::string> held;
+    if (receivers_.contains(name))
+      for (const auto& [id, until] : receivers_.at(name).open)
+        // Only the master that has reported a lost quorum can end that alert.
+        if (until > cluster_.world.wall() && !isOfOneTimeEvent(id) &&
+            !(id.starts_with("quorum-lost") && cluster_.wasLogged("EVENT restart-master")))
+          held.insert(id);
+    std::erase_if(wanted, isOfOneTimeEvent);
+    if (held != wanted)
+      found.push_back(fmt::format("receiver: {} has [{}], and the leader [{}]", name,
+                                  fmt::join(held, ", "), fmt::join(wanted, ", ")));
+  }
+  return found;
+}
+
+Violations Receivers::checkAgreement() {
+  for (auto& [name, receiver] : receivers_) receiver.fails_until = Millis(0);
+  const auto is_failing = [&] {
+    return Json::parse(cluster_.world.read("alerts").value.text).contains("failing");
+  };
+  for (const Millis end = cluster_.world.now + kReceiversAgreeWithin;
+       cluster_.world.now < end && (is_failing() || !findDisagreement().empty());)
+    cluster_.fibers.wait(Millis(1'000));
+  if (is_failing()) return {"receiver: it answers, and still counts as failing"};
+  // A restored registry lacks the alerts that were sent since its backup.
+  return cluster_.registry_was_restored ? Violations() : findDisagreement();
+}
+
+}  // namespace cctl::opsim
