@@ -122,7 +122,7 @@ alerts:
         shown = first.log() + json.dumps([first.get(path) for path in ("overview", "alerts")]) + "".join(
             self.c.run(*command, check=None).stdout
             for command in (["status"], ["plan", "web"], ["events"], ["registry", "show", "alerts"]))
-        self.assertIn('"routing_key":"(secret)"', shown)
+        self.assertIn("key (secret)", shown)
         self.assertNotRegex(shown, f"routing-key-1234|pass/word|pass%2Fword|{basic}")
         first.close()
 

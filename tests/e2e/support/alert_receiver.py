@@ -9,7 +9,7 @@ from harness import wait_for
 
 
 class Receiver(http.server.ThreadingHTTPServer):
-    """Accepts messages while `status` is 200. With None it never answers, and with 400 it quotes the request."""
+    """Accepts messages while `status` is 200. With None it never answers, and with 400 it quotes the credentials."""
 
     def __init__(self, certificate=None):
         super().__init__(("127.0.0.1", 0), Handler)
@@ -46,8 +46,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
         if status is None:
             self.server.closing.wait()
             return
-        quoted = f"{self.server.authorization} {json.dumps(message, separators=',:')}"
-        body = quoted.encode() if status == 400 else b""
+        body = f"{self.server.authorization}, key {message.get('routing_key')}".encode() if status == 400 else b""
         self.send_response(status)
         self.send_header("Content-Length", str(len(body)))
         self.end_headers()
