@@ -1,14 +1,21 @@
 #include "cli/format/capacity_text.h"
 
 #include <algorithm>
+#include <set>
 #include <vector>
 
 #include "model/core/node_set.h"
 
 namespace cctl::cli {
+namespace {
 
-std::string hostLossText(const std::map<HostName, LossOutcome>& critical,
-                         const std::string& subject, const Painter& painter) {
+constexpr size_t kMostHostsShown = 10;
+
+std::string failoverRoomText(std::map<HostName, LossOutcome> critical, const std::string& subject,
+                             const Painter& painter) {
+  std::erase_if(critical, [](const auto& one) {
+    return one.second.stuck.empty() && one.second.overcommitted.empty();
+  });
   const std::string instances =
       "the `failover` instances" + (subject.empty() ? "" : " of " + subject);
   if (critical.empty())
@@ -17,14 +24,11 @@ std::string hostLossText(const std::map<HostName, LossOutcome>& critical,
   names.reserve(critical.size());
   for (const auto& [host, outcome] : critical) names.push_back(host.str());
   std::ranges::sort(names, naturalLess);
-  constexpr size_t kMostLines = 10;
-  const bool is_only_room = std::ranges::all_of(
-      critical, [](const auto& one) { return one.second.without_failover.empty(); });
-  const std::string why = is_only_room ? ": the others lack room for " + instances : "";
   std::string text =
-      painter.paint(Style::kWarn, fmt::format("{} cannot be lost{}", foldNodeSet(names), why)) +
+      painter.paint(Style::kWarn, fmt::format("{} cannot be lost: the others lack room for {}",
+                                              foldNodeSet(names), instances)) +
       "\n";
-  for (size_t i = 0; i < std::min(names.size(), kMostLines); ++i) {
+  for (size_t i = 0; i < std::min(names.size(), kMostHostsShown); ++i) {
     const LossOutcome& outcome = critical.at(HostName(names[i]));
     std::vector<std::string> parts;
     if (!outcome.stuck.empty())
@@ -32,14 +36,34 @@ std::string hostLossText(const std::map<HostName, LossOutcome>& critical,
     if (!outcome.overcommitted.empty())
       parts.push_back(fmt::format("{} would overcommit a host's memory",
                                   fmt::join(outcome.overcommitted, ", ")));
-    if (!outcome.without_failover.empty())
-      parts.push_back(fmt::format("{} would be down, for lack of `failover`",
-                                  fmt::join(outcome.without_failover, ", ")));
     text += fmt::format("  without {}: {}\n", names[i], fmt::join(parts, "; "));
   }
-  if (names.size() > kMostLines)
-    text += fmt::format("  and {} more; -o json lists all\n", names.size() - kMostLines);
+  if (names.size() > kMostHostsShown)
+    text += fmt::format("  and {} more; -o json lists all\n", names.size() - kMostHostsShown);
   return text;
+}
+
+std::string withoutFailoverText(const std::map<HostName, LossOutcome>& critical,
+                                const Painter& painter) {
+  std::vector<std::string> hosts;
+  std::set<std::string> services;
+  for (const auto& [host, outcome] : critical) {
+    if (!outcome.without_failover.empty()) hosts.push_back(host.str());
+    for (const InstanceId& id : outcome.without_failover) services.insert(id.service.str());
+  }
+  if (hosts.empty()) return "";
+  return painter.paint(Style::kWarn,
+                       fmt::format("{} cannot be lost: {} {} no `failover`, and no other host",
+                                   foldNodeSet(hosts), fmt::join(services, ", "),
+                                   services.size() == 1 ? "has" : "have")) +
+         "\n";
+}
+
+}  // namespace
+
+std::string hostLossText(const std::map<HostName, LossOutcome>& critical,
+                         const std::string& subject, const Painter& painter) {
+  return failoverRoomText(critical, subject, painter) + withoutFailoverText(critical, painter);
 }
 
 }  // namespace cctl::cli

@@ -61,6 +61,7 @@ class CapacityTest(FailureCase):
         self.assertNotRegex(top(), either_answer)
         self.deploy("web", [2, 3], count=1, more=FAILOVER)
         self.assertIn("without any one host, the others have room", top())
+        self.assertIn("host1 cannot be lost: db has no `failover`", top())
         self.assertNotRegex(top("db"), either_answer)
 
     def test_a_deploy_takes_the_sizes_from_the_leader_and_a_saved_plan_keeps_its_host(self):

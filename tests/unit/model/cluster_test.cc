@@ -200,7 +200,7 @@ TEST_CASE("mistakes in alerts come with their places") {
         "full, as it is on the hosts, like [/usr/local/bin/page]\n"
         "inv/cluster.yaml:5:11: alerts.on: \"crush\" is not one of crash, crash-loop, unhealthy, "
         "refused, host-down, failover, brake, quorum-at-risk, disk, memory, cpu, deploy, "
-        "deploy-failed, problem; did "
+        "deploy-failed, problem, heartbeat; did "
         "you mean \"crash\"?\n");
 }
 
