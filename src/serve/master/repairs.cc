@@ -360,19 +360,27 @@ void Repairs::recordFailures(const Differences& due, const Result<ops::Reconcile
   }
 }
 
+// A single failure is no obstacle yet. Nor is that of a host which has a problem of its own.
 void Repairs::recordStaging(const ServiceName& name, const std::vector<HostName>& candidates,
-                            const ops::Reconciled& staged) {
-  obstacles_.removeIf(name, [&](const ops::Obstacle& one) {
-    const HostName host(one.host);
-    return one.kind == ObstacleKind::kUnstaged && std::ranges::count(candidates, host) > 0 &&
-           std::ranges::count(staged.failures, host, &ops::InstanceFailure::host) == 0;
-  });
+                            const ops::Reconciled& staged, Attempts& attempts) {
+  std::map<HostName, std::string> failed;
   for (const ops::InstanceFailure& failure : staged.failures)
-    if (!failure.unreachable)
+    if (const auto host = context_.model.host(failure.host);
+        host && host->state == HostState::kUp && !host->figures.isDiskFull())
+      failed.emplace(failure.host, failure.problem);
+  for (const HostName& host : candidates) {
+    if (!failed.contains(host)) {
+      attempts.failed_staging.erase(host);
+      obstacles_.removeIf(name, [&](const ops::Obstacle& one) {
+        return one.kind == ObstacleKind::kUnstaged && one.host == host.str();
+      });
+    } else if (!attempts.failed_staging.insert(host).second) {
       obstacles_.add({.kind = ObstacleKind::kUnstaged,
                       .service = name.str(),
-                      .host = failure.host.str(),
-                      .why = failure.problem});
+                      .host = host.str(),
+                      .why = failed.at(host)});
+    }
+  }
 }
 
 void Repairs::report(const InstanceId& first, const Result<ops::Reconciled>& done,
@@ -457,7 +465,7 @@ void Repairs::repairDetails(const std::shared_ptr<Term>& term, const Manifest& m
   ops::reportFollowing(*operation, name, ops::Why::kLookedFor, followed);
   if (staged)
     for (const std::string& line : ops::repairLines(staged->repaired)) context_.log(line);
-  if (staged && !staged->locked_by) recordStaging(name, candidates, *staged);
+  if (staged && !staged->locked_by) recordStaging(name, candidates, *staged, attempts);
   if (followed) {
     for (const Drift& one : followed->repaired)
       context_.log(fmt::format("{}: reconfigured, because it had old endpoints", one.id));

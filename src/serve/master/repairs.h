@@ -60,6 +60,7 @@ class Repairs {
     std::set<InstanceId> tried;    // see FailoverSetting
     std::vector<ops::Drift> stale_renderings;
     std::optional<Millis> lacks_spec_since;
+    std::set<HostName> failed_staging;  // at their last check
   };
   // What the sweep has found due, for the service's own job.
   struct Due {
@@ -81,7 +82,7 @@ class Repairs {
   void recordFailures(const std::vector<ops::Drift>& due, const Result<ops::Reconciled>& done,
                       const Attempts& attempts);
   void recordStaging(const ServiceName& name, const std::vector<HostName>& candidates,
-                     const ops::Reconciled& staged);
+                     const ops::Reconciled& staged, Attempts& attempts);
   Again showLasting(const ServiceName& name, const std::vector<ops::Drift>& found,
                     Attempts& attempts);
   Again failOver(const std::shared_ptr<Term>& term, const ops::Snapshot& snapshot,

@@ -176,6 +176,16 @@ class ObstacleTest(FailureCase):
         self.c.run(*problem["next"][0]["command"].split()[1:])
         wait_for(lambda: not self.problems(), what="its end")
 
+    def test_a_host_that_cannot_be_staged_is_a_problem(self):
+        self.deploy("web", [1, 2], count=1, more=FAILOVER)
+        directory = "/opt/clusterctl/services/web"
+        self.c.bed.exec(2, "sh", "-ec", f"rm -r {directory}; touch {directory}")
+        master = self.master()
+        [problem] = wait_for(lambda: master.get("problems")["problems"], seconds=120, what="the problem")
+        self.assertEqual(problem["id"], "failover/host2/web/")
+        self.c.bed.exec(2, "rm", directory)
+        wait_for(lambda: not master.get("problems")["problems"], seconds=120, what="its end")
+
     def test_an_endpoint_with_an_old_address_is_a_problem(self):
         self.deploy("web", [1])
         path = Path(self.c.inventory, "cluster.yaml")

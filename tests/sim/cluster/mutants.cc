@@ -123,7 +123,7 @@ std::vector<MutantTrial> repairMutants() {
        "power-off host1; wait 4000; $ deploy web 2 --skip-unreachable; wait 20000; boot host1"},
       {"send a refused alert again",
        {.ignores_refused_alerts = true},
-       "with receivers; fail-receiver pagerduty down 900000; power-off host5; wait 700000; "
+       "with receivers; fail-receiver pagerduty down 900000; power-off host5; wait 60000; "
        "restart-master master1"},
       {"push endpoints", {{}, true}, "power-off host4"},
       {"recover",

@@ -118,7 +118,8 @@ class ServiceCheck {
     if (!desired_.rolling_to.empty() && !is_retired)
       differs("interrupted", 0, "", "the rollout is incomplete", false);
     for (const Found& one : differences_) judge(one);
-    return is_converged_ && differences_.empty() && !is_retired;
+    const bool could_start = desired_.spec_digest.empty() || (hasSpec() && hasSecrets());
+    return is_converged_ && differences_.empty() && !is_retired && could_start;
   }
 
  private:
