@@ -48,14 +48,14 @@ struct OneTarget {
   }
   WallTime wall() const { return WallTime(now); }
 
-  AlertState state;
-  AlertQueue queue;
+  AlertState state{};
+  AlertQueue queue{};
   WebhookKind kind = WebhookKind::kPlain;
   Millis now{0};
-  std::function<bool(const Alert&)> refuses;
+  std::function<bool(const Alert&)> refuses{};
   AlertDelivery refusal{.sent = fail(Code::kFailed, "no")};
   int attempts = 0;
-  Texts got;
+  Texts got{};
 };
 
 TEST_CASE_FIXTURE(OneTarget, "delivery: an open alert outlasts an outage, and a drop is reported") {
