@@ -169,7 +169,7 @@ class FleetTest(SharedCluster):
         self.assertEqual((len(hosts), len(clients)), (3, 2))
         for client in clients:
             wait_for(lambda: sorted(self.c.get(client)[1]["hosts"]) == hosts, what="the client's endpoints")
-            self.assertEqual(self.c.get(client)[1]["key"], "a<secret>&key")
+            self.assertEqual(self.c.get(client)[1]["key"], "<your API key>")
         return hosts
 
     def check_configs(self):
