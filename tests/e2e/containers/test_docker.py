@@ -17,7 +17,7 @@ from harness import wait_for
 from nat_case import NAME_SERVER, NatTest
 from probe_image import PROBE, probe_image
 
-MANUAL = Path(__file__).parents[3] / "docs/containers.md"
+MANUAL = Path(__file__).parents[3] / "docs/reference/containers.md"
 IDLE_SECONDS = int(os.environ.get("IDLE_SECONDS", 240))
 
 # Words of a row in the manual's table, and the observations that the row explains.

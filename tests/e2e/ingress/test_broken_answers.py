@@ -1,6 +1,6 @@
 """Compares the ingress with nginx, in front of an instance that breaks its answers in every way.
 
-docs/ingress.md names the two exceptions: answers with neither a length nor chunks, and may_repeat().
+docs/reference/ingress.md names the two exceptions: answers with neither a length nor chunks, and may_repeat().
 """
 
 import collections
