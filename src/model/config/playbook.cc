@@ -79,7 +79,7 @@ class Substitution {
 
 // ---- operations that are commands ------------------------------------------------------------
 
-enum class Kind { kSignal, kService, kVersion, kTarget, kTargets, kHost, kHosts, kFlag, kCommand };
+enum class Kind { kSignal, kService, kVersion, kTarget, kTargets, kHost, kHosts, kCount, kFlag, kCommand };
 
 struct Key {
   std::string_view name;
@@ -99,7 +99,7 @@ Key operandKey(std::string_view operand) {
   static const std::map<std::string_view, Kind> kKinds = {
       {"signal", Kind::kSignal},   {"service", Kind::kService}, {"version", Kind::kVersion},
       {"target", Kind::kTarget},   {"targets", Kind::kTargets}, {"host", Kind::kHost},
-      {"hosts", Kind::kHosts},     {"command", Kind::kCommand}};
+      {"hosts", Kind::kHosts},     {"command", Kind::kCommand}, {"count", Kind::kCount}};
   const std::string_view name = operand.substr(0, operand.find('!'));
   return {name, kKinds.at(name), operand.ends_with('!')};
 }
@@ -272,6 +272,10 @@ class Reader {
         node.find("host") == nullptr)
       problems_.add(node.where(), fmt::format("{}: names nothing", operation.name),
                     "write targets, host, or both");
+    if (std::ranges::count(operation.keys, Kind::kCount, &Key::kind) > 0 && map.ok() &&
+        (node.find("count") != nullptr) == (std::ranges::count(options, "--reset") > 0))
+      problems_.add(node.where(), fmt::format("{}: needs either a count or a reset", operation.name),
+                    "write `count: 4`, or `reset: true`");
     map.finish();
     step.arguments.insert(step.arguments.end(), options.begin(), options.end());
     if (tail.empty()) return;
@@ -308,6 +312,10 @@ class Reader {
       case Kind::kFlag:
         return readTruth(node, what, problems_).value_or(false) ? std::vector<std::string>{"true"}
                                                                 : std::vector<std::string>{};
+      case Kind::kCount: {
+        const auto count = readInteger(node, what, 1, 10'000, problems_);
+        return count ? std::vector{std::to_string(*count)} : std::vector<std::string>{};
+      }
       case Kind::kTargets:
         return textsOf(readTargets(node, what));
       case Kind::kCommand:

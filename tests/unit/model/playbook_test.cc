@@ -60,6 +60,15 @@ TEST_CASE("steps become commands") {
   CHECK(stepsOf("- deploy: {service: web, version: 2, canary_only: true, run_hooks: true}\n")[0]
             .arguments == Words{"deploy", "web", "2", "--canary-only", "--run-hooks"});
   CHECK(stepsOf("- stop: {targets: web}\n")[0].asks);
+  CHECK(stepsOf("- restart: {targets: web, allow_degraded: true}\n")[0].arguments ==
+        Words{"restart", "web", "--allow-degraded"});
+  CHECK(stepsOf("- scale: {service: web, count: '{{v}}'}\n", {{"v", "4"}})[0].arguments ==
+        Words{"scale", "web", "4"});
+  CHECK(stepsOf("- scale: {service: web, reset: true}\n")[0].arguments ==
+        Words{"scale", "web", "--reset"});
+  for (const char* keys : {"", ", count: 2, reset: true"})
+    CHECK(problemsOf(fmt::format("{{scale: {{service: web{}}}}}", keys)).find("either a count") !=
+          std::string::npos);
   CHECK(stepsOf("- signal: {signal: HUP, targets: web}\n")[0].arguments ==
         Words{"signal", "HUP", "web"});
   CHECK(stepsOf("- migrate: {target: web/0, from: h1, to: h2}\n")[0].arguments ==

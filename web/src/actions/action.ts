@@ -43,13 +43,18 @@ export const dialog = new Store<Dialog | null>(null);
 const SKIP_UNREACHABLE: Field = { type: "flag", key: "skip_unreachable", label: "Skip unreachable hosts" };
 const ALLOW_DEGRADED: Field = { type: "flag", key: "allow_degraded", label: "Accept that too few instances serve" };
 
+/** Every action except a start may stop an instance that its service cannot spare. */
+function fieldsOf(action: string): Field[] {
+  return action === "start" ? [SKIP_UNREACHABLE] : [ALLOW_DEGRADED, SKIP_UNREACHABLE];
+}
+
 function serviceAction(verb: string, name: string, service: string, index?: number): Action {
   return {
     verb,
     target: index === undefined ? service : `${service}/${index}`,
     path: pathOf("services", service, name),
     options: { index },
-    fields: [SKIP_UNREACHABLE],
+    fields: fieldsOf(name),
   };
 }
 
@@ -73,13 +78,13 @@ export function deploy(service: string, version?: string): Action {
     fields: [
       { type: "version", key: "version", service, onlyGood: false },
       { type: "flag", key: "force", label: "Also replace instances that are up to date" },
-      SKIP_UNREACHABLE,
+      ...fieldsOf("deploy"),
     ],
   };
 }
 
 export function rollBack(service: string): Action {
-  const fields: Field[] = [{ type: "version", key: "version", service, onlyGood: true }, SKIP_UNREACHABLE];
+  const fields: Field[] = [{ type: "version", key: "version", service, onlyGood: true }, ...fieldsOf("rollback")];
   return { ...serviceAction("Roll back", "rollback", service), fields };
 }
 
@@ -96,7 +101,7 @@ export function scale(service: string, count: number): Action {
   return {
     ...serviceAction("Scale", "scale", service),
     options: { count },
-    fields: [{ type: "count", key: "count" }, ALLOW_DEGRADED, SKIP_UNREACHABLE],
+    fields: [{ type: "count", key: "count" }, ...fieldsOf("scale")],
     effect: "The count lasts through deploys and rollbacks, until you reset it or apply another count in the manifest.",
   };
 }
@@ -106,7 +111,6 @@ export function resetScale(service: string): Action {
     ...serviceAction("Reset", "scale", service),
     title: `Reset the count of ${service}`,
     options: { reset: true },
-    fields: [ALLOW_DEGRADED, SKIP_UNREACHABLE],
     effect: "The count of the manifest applies again.",
   };
 }
@@ -114,7 +118,6 @@ export function resetScale(service: string): Action {
 export function drainInstance(service: string, index: number): Action {
   return {
     ...serviceAction("Drain", "drain", service, index),
-    fields: [ALLOW_DEGRADED, SKIP_UNREACHABLE],
     effect: "The process keeps running, but gets no traffic until you undrain it.",
   };
 }
@@ -127,7 +130,7 @@ export function undrainInstance(service: string, index: number): Action {
 export function migrate(service: string, index: number): Action {
   return {
     ...serviceAction("Migrate", "migrate", service, index),
-    fields: [{ type: "host", key: "to" }, SKIP_UNREACHABLE],
+    fields: [{ type: "host", key: "to" }, ...fieldsOf("migrate")],
     effect: "The instance's data directory moves with it only if the service is stateful.",
   };
 }
@@ -141,7 +144,7 @@ export function drain(host: string): Action {
     fields: [
       { type: "flag", key: "stop", label: "Stop instances that cannot move" },
       { type: "flag", key: "leave", label: "Keep running instances that cannot move" },
-      SKIP_UNREACHABLE,
+      ...fieldsOf("drain"),
     ],
     effect: "The host gets no new instances until you undrain it.",
     dangerous: true,
@@ -154,7 +157,7 @@ export function undrain(host: string): Action {
     target: host,
     path: pathOf("hosts", host, "undrain"),
     options: {},
-    fields: [{ type: "flag", key: "back", label: "Move instances back until services are evenly spread" }],
+    fields: [{ type: "flag", key: "back", label: "Move instances back until services are evenly spread" }, ALLOW_DEGRADED],
     effect: "The host accepts new instances again.",
   };
 }
@@ -200,10 +203,10 @@ export function actionOfStep({ label, parameters }: NextStep, path: string): Act
   const target = parameters.index ? `${service}/${parameters.index}` : service;
   const options = Object.fromEntries(
     Object.entries(parameters).map(([key, value]) => [key, value === "true" && key !== "version" ? true : value]));
-  const action: Action = { verb: label, target, path, options, fields: [SKIP_UNREACHABLE] };
+  const action: Action = { verb: label, target, path, options, fields: name === "undrain" ? [] : fieldsOf(name) };
   if (label === "Finish") return { ...action, title: `Finish the ${name === "migrate" ? "move" : name} of ${target}` };
   if (name !== "migrate") return action;
-  const move: Action = { ...action, title: label, fields: [{ type: "host", key: "to" }, SKIP_UNREACHABLE] };
+  const move: Action = { ...action, title: label, fields: [{ type: "host", key: "to" }, ...fieldsOf("migrate")] };
   if (!options.without_data) return move;
   const host = parameters.from ?? "its host";
   const warning = `The data of ${service} stays on ${host}. The moved instance starts empty, or with an outdated ` +
