@@ -306,7 +306,11 @@ CommandShape shapeOf(const CLI::App& app, const std::string& path,
 CommandShape programShape(const CLI::App& app, const std::vector<Registered>& all) {
   CommandShape shape = shapeOf(app, app.get_name(), all);
   shape.options.push_back({{"-h", "--help"}, {"Show the help of a command."}, false, {}});
-  (void)addReference(shape, referenceText());  // a unit test checks that it has no problems
+  constexpr std::string_view kPlaceholder = "{{commands_for_tokens}}";
+  std::string text(referenceText());
+  text.replace(text.find(kPlaceholder), kPlaceholder.size(),
+               fmt::format("`{}`", fmt::join(commandsForTokens(), "`, `")));
+  (void)addReference(shape, text);  // a unit test checks that it has no problems
   return shape;
 }
 

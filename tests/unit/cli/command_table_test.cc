@@ -1,6 +1,9 @@
 #include <doctest/doctest.h>
 
+#include <nlohmann/json.hpp>
+
 #include "cli/app.h"
+#include "cli/help/help.h"
 #include "model/commands/command_row.h"
 #include "serve/api/access.h"
 #include "serve/api/remote_command.h"
@@ -35,6 +38,12 @@ TEST_CASE("commands: each has one row, and each option of a row exists") {
                                             }),
                         option.key);
   }
+}
+
+TEST_CASE("commands: the help names each command that a master runs for a token") {
+  const std::string help = dumpJson(helpJson(shapeOf(commandTable())).at("notes"));
+  for (const std::string_view name : commandsForTokens())
+    CHECK_MESSAGE(help.find(fmt::format("`{}`", name)) != std::string::npos, name);
 }
 
 TEST_CASE("commands: a new row is refused for every token until it names a role") {
