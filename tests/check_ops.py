@@ -34,6 +34,10 @@ RESERVED = {
     # All others read an open rollout through ops/state/open_change.
     r"\brolling_back_to\b|(?<!upgrade)(?<!wave)[.>]canary\b|[.>](rolling_to|rolling_by|moving|targets\.open)"
     r"(\[[^]]*\])?( = |\.(clear|reset|erase|emplace|insert)\()": "ops/state/* ops/plan/desired_edits",
+    # All others ask ops/state/operator_state, or a Standing. The last six modules predate it.
+    r"[dD]esired(\(\))?(\.|->)held\b|[!=]= EndpointState::kDraining":
+        """ops/state/* ops/plan/desired_edits ops/commands/lifecycle ops/commands/migrate ops/commands/rollback
+           ops/core/render ops/engine/sync ops/queries/condition""",
     r"\bupdateDesired\(": "ops/effects/effects ops/state/records",
     r"\bDesiredEdit\s*\{|DesiredEdit \w+\s*[={]": "ops/plan/desired_edits",
 }

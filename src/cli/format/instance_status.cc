@@ -6,6 +6,7 @@
 #include "cli/format/report.h"
 #include "ops/plan/find_drift.h"
 #include "ops/serving/serving.h"
+#include "ops/state/operator_state.h"
 #include "ops/state/task_run.h"
 
 namespace cctl::cli {
@@ -77,9 +78,8 @@ std::string instanceNote(const protocol::InstanceStatus& status, const HostName&
       notes.push_back(desired->rolling_to.empty()             ? "stray"
                       : desired->rolling_to == status.version ? "of the roll-out"
                                                               : "until the roll-out ends");
-    const auto held = desired->held.find(status.index);
-    if (placed_here && held != desired->held.end())
-      notes.push_back("stopped by " + held->second.by);
+    const ops::Held* stop = ops::stopOf(*desired, status.index);
+    if (placed_here && stop != nullptr) notes.push_back("stopped by " + stop->by);
     if (placed_here && isDrained(status, records))
       notes.push_back(
           fmt::format("drained until 'clusterctl undrain {}/{}'", status.service, status.index));

@@ -4,6 +4,8 @@
 
 #include "cli/exit_codes.h"
 #include "ops/serving/serving.h"
+#include "ops/serving/standing.h"
+#include "ops/state/operator_state.h"
 
 namespace cctl::cli {
 namespace {
@@ -17,9 +19,11 @@ std::set<InstanceId> expectedByRegistry(const HostReports& reports, const ops::W
     for (const auto& [index, host] : desired.placement) {
       const auto report = reports.find(HostName(host));
       const auto published = wanted.endpoints.find(service);
-      const bool is_drained =
-          published != wanted.endpoints.end() && ops::isDrained(published->second.endpoints, index);
-      if (report != reports.end() && report->second && !desired.held.contains(index) && !is_drained)
+      const std::vector<Endpoint> none;
+      const auto& endpoints =
+          published != wanted.endpoints.end() ? published->second.endpoints : none;
+      if (report != reports.end() && report->second &&
+          ops::operatorStateOf(desired, endpoints, index) == ops::OperatorState::kInService)
         expected.insert({service, index});
     }
   return expected;
@@ -55,7 +59,7 @@ StrictStatus strictStatus(const HostReports& reports, const ops::WantedView& wan
   // Any generation on any host counts, so that a rollout or a migration raises no alarm.
   const std::set<InstanceId> ready =
       reportedInstances(reports, [](const protocol::InstanceStatus& status) {
-        return status.state == State::kReady && !status.hasLapsed();
+        return ops::obstacleOf(&status) == ops::Obstacle::kNone;
       });
 
   StrictStatus verdict;

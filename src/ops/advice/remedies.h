@@ -48,7 +48,7 @@ Remedies forFailure(const ServiceFacts& facts, std::optional<int> index);
 Remedies forCommonFailure(const ServiceFacts& facts, int index);
 // For an instance that fails while its peers serve on other hosts.
 Remedies forFailureOnHost(const ServiceFacts& facts, int index, const HostName& host,
-                          bool can_move = true);
+                          bool can_move);
 // For ServiceFacts::needs_open_version. `serving` has the versions of the instances that serve.
 bool needsOpenVersion(const Desired& desired, const std::set<Version>& serving);
 // For an instance that fails its readiness check together with all others. A restart cures no

@@ -137,7 +137,7 @@ void addServiceMetrics(const ServiceName& name, const ServiceSummary& service, E
   for (const InstanceRow& row : service.instances) {
     const std::string instance = instanceLabels(name.str(), row.index, row.host);
     out.add("instance_ready", "Whether the instance is ready.", instance,
-            row.condition == Condition::kReady && !row.status->hasLapsed());
+            service.standingOf(row).couldServe());
     if (!service.is_job)
       out.add("instance_serving", "Whether the instance serves.", instance, row.serves);
     if (service.replica_set)

@@ -7,6 +7,7 @@
 #include "model/config/master_service.h"
 #include "model/core/node_set.h"
 #include "ops/placement/host_load.h"
+#include "ops/state/operator_state.h"
 
 namespace cctl::serve {
 namespace {
@@ -27,7 +28,7 @@ void addServicesWithoutFailover(const ClusterSnapshot& cluster,
       continue;
     std::map<std::string, std::vector<InstanceId>> by_host;
     for (const auto& [index, host] : service->desired.placement)
-      if (!service->desired.held.contains(index) && cluster.stateOf(host) == HostState::kUp)
+      if (!ops::isStopped(service->desired, index) && cluster.stateOf(host) == HostState::kUp)
         by_host[host].push_back({name, index});
     if (by_host.size() == 1)
       appendTo(critical[HostName(by_host.begin()->first)].without_failover,
@@ -62,7 +63,8 @@ Capacity capacityOf(const ClusterSnapshot& cluster) {
     if (manifest == nullptr) continue;
     footprints[name] = footprintOf(*manifest);
     input.manifests.push_back(manifest);
-    for (const auto& [index, hold] : service->desired.held) input.stopped.insert({name, index});
+    for (const int index : ops::stoppedIndexes(service->desired))
+      input.stopped.insert({name, index});
   }
   Occupancy occupancy = occupancyOf(cluster, footprints);
   Capacity capacity;

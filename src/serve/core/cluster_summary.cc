@@ -6,6 +6,7 @@
 
 #include "ops/queries/status_feed.h"
 #include "ops/serving/serving.h"
+#include "ops/state/operator_state.h"
 #include "serve/core/replica_sets.h"
 
 namespace cctl::serve {
@@ -123,13 +124,24 @@ const protocol::BackupStatus* ServiceSummary::backupOf(const InstanceRow& row) c
 }
 
 bool ServiceSummary::isTakenOut(int index) const {
-  return view->desired.held.contains(index) || ops::isDrained(view->endpoints.endpoints, index);
+  return ops::operatorStateOf(view->desired, view->endpoints.endpoints, index) !=
+         ops::OperatorState::kInService;
+}
+
+ops::Standing ServiceSummary::standingOf(const InstanceRow& row) const {
+  const Endpoint* endpoint = ops::findEndpoint(view->endpoints.endpoints, row.index);
+  const bool is_known = row.condition != Condition::kUnknown;
+  return {
+      .operator_state = ops::operatorStateOf(view->desired, view->endpoints.endpoints, row.index),
+      .obstacle = is_known ? ops::obstacleOf(row.status) : ops::Obstacle::kHostSilent,
+      .is_published = endpoint != nullptr && endpoint->state == EndpointState::kReady,
+      .status = row.status};
 }
 
 bool ServiceSummary::shouldServe() const {
   return view != nullptr && !is_job && !view->desired.version.empty() &&
          !view->desired.isRetired() && std::ranges::any_of(instances, [&](const InstanceRow& row) {
-           return !view->desired.held.contains(row.index);
+           return !ops::isStopped(view->desired, row.index);
          });
 }
 
@@ -164,9 +176,10 @@ ClusterSummary summarize(std::shared_ptr<const ClusterSnapshot> snapshot, WallTi
     findPlacedInstances(*snapshot, service);
     for (const InstanceRow& row : service.instances) {
       service.is_job |= row.status != nullptr && row.status->job;
-      if (service.isTakenOut(row.index)) continue;
+      const ops::Standing standing = service.standingOf(row);
+      if (!standing.isWanted()) continue;
       ++service.desired;
-      if (row.condition == Condition::kReady) ++service.ready;
+      if (standing.isReady()) ++service.ready;
       if (row.serves) ++service.serving;
     }
     service.replica_set = summarizeReplicaSet(*snapshot, service, now);

@@ -9,6 +9,7 @@
 #include <string_view>
 #include <vector>
 
+#include "ops/serving/standing.h"
 #include "serve/core/cluster_model.h"
 
 namespace cctl::serve {
@@ -75,7 +76,8 @@ struct ServiceSummary {
   bool hasPrimary() const { return replica_set && replica_set->primaries.size() == 1; }
   // May be null. That of a replica set stands at its primary.
   const protocol::BackupStatus* backupOf(const InstanceRow& row) const;
-  bool isTakenOut(int index) const;  // an operator has stopped or drained it
+  ops::Standing standingOf(const InstanceRow& row) const;  // of one of `instances`
+  bool isTakenOut(int index) const;                        // an operator has stopped or drained it
   // False for a job, before the end of the first deploy, and if all instances are stopped.
   bool shouldServe() const;
 };

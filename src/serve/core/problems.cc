@@ -7,6 +7,7 @@
 #include "model/config/master_service.h"
 #include "ops/doctor/remedies_host.h"
 #include "ops/queries/outages.h"
+#include "ops/state/operator_state.h"
 #include "serve/core/causes.h"
 #include "serve/core/replica_sets.h"
 #include "serve/core/service_problems.h"
@@ -20,8 +21,9 @@ constexpr size_t kMostStepsOfHost = 10;
 NextStep stepWithoutLeader(const ClusterSnapshot& cluster) {
   const auto installed = cluster.services.find(ServiceName(kMasterService));
   if (installed == cluster.services.end()) return stepOf(Remedy::kExamineHosts);
-  return installed->second->desired.held.empty() ? stepOf(Remedy::kInstallMasters)
-                                                 : stepOf(Remedy::kStartMasters, kMasterService);
+  return ops::stoppedIndexes(installed->second->desired).empty()
+             ? stepOf(Remedy::kInstallMasters)
+             : stepOf(Remedy::kStartMasters, kMasterService);
 }
 
 void addMasterProblems(const ClusterSnapshot& cluster, ClusterProblems& problems) {
@@ -78,7 +80,7 @@ void addAffected(const ClusterSummary& summary, const HostView& host, ClusterPro
     if (service.view == nullptr) continue;
     const ops::Desired& desired = service.view->desired;
     const bool is_here = std::ranges::any_of(desired.placement, [&](const auto& one) {
-      return one.second == host.name.str() && !desired.held.contains(one.first);
+      return one.second == host.name.str() && !ops::isStopped(desired, one.first);
     });
     if (!is_here && !desired.left_on.contains(host.name.str())) continue;
     if (is_here) problem.services.push_back(name.str());
@@ -282,6 +284,10 @@ ops::ServiceFacts factsOf(const ClusterSummary& summary, const ServiceName& name
     if (seen->drained) facts.drained.insert(host);
     facts.lacks_host |= seen->state != HostState::kUp && seen->state != HostState::kConnecting;
   }
+  std::set<Version> serving;
+  for (const InstanceRow& row : summary.services.at(name).rows)
+    if (row.serves) serving.emplace(row.status->version);
+  facts.needs_open_version = ops::needsOpenVersion(facts.desired, serving);
   return facts;
 }
 

@@ -11,6 +11,7 @@
 #include "ops/ingress/route_errors.h"
 #include "ops/masters/bundle_loading.h"
 #include "ops/plan/targets.h"
+#include "ops/state/operator_state.h"
 #include "ops/state/task_run.h"
 #include "serve/core/crowding.h"
 #include "serve/core/failover_problems.h"
@@ -187,12 +188,11 @@ class ServiceProblems {
     };
     const Manifest* manifest = facts().manifest;
     const Placed placed{{name_, row.index}, HostName(std::string(row.host))};
-    const bool suspects_host = manifest != nullptr && manifest->place.count &&
-                               !manifest->stateful && !manifest->isGuest() &&
-                               std::ranges::any_of(service_.instances, serves_elsewhere) &&
-                               hasOtherHost(summary_, placed);
-    return suspects_host ? ops::forFailureOnHost(facts(), row.index, placed.host)
-                         : ops::forFailure(facts(), row.index);
+    if (std::ranges::none_of(service_.instances, serves_elsewhere))
+      return ops::forFailure(facts(), row.index);
+    const bool can_move = manifest != nullptr && manifest->place.count && !manifest->stateful &&
+                          !manifest->isGuest() && hasOtherHost(summary_, placed);
+    return ops::forFailureOnHost(facts(), row.index, placed.host, can_move);
   }
 
   // While another instance serves, a short lapse is routine, as when a cache is reloaded.
@@ -398,8 +398,7 @@ class ServiceProblems {
                            .next = {stepOf(Remedy::kSync)}};
     std::vector<InstanceId> drained;
     for (const InstanceRow& row : service_.instances)
-      if (service_.isTakenOut(row.index) && !desired().held.contains(row.index))
-        drained.push_back({name_, row.index});
+      if (service_.standingOf(row).isDrained()) drained.push_back({name_, row.index});
     if (service_.desired == 0 && !drained.empty()) {
       problem.text = fmt::format("no instance serves: {} {} drained", fmt::join(drained, ", "),
                                  drained.size() == 1 ? "is" : "are");
