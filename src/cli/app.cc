@@ -240,10 +240,14 @@ Result<void> checkEmptyValues(const CLI::App& app) {
   return {};
 }
 
+constexpr char kHostAsLimit[] = "LIMIT";
+
 void addCommandParts(const CLI::App& command, ParsedLine& parsed) {
   parsed.words.push_back(command.get_name());
   for (const CLI::Option* option : command.get_options()) {
-    if (option->count() == 0 || option->get_group() == kClientOptions) continue;
+    if (option->count() == 0) continue;
+    if (option->get_type_name() == kHostAsLimit) parsed.globals.limit = option->results().back();
+    if (option->get_group() == kClientOptions) continue;
     const std::vector<std::string>& values = option->results();
     if (option->get_positional())
       parsed.operands.insert(parsed.operands.end(), values.begin(), values.end());
@@ -421,6 +425,10 @@ Result<ParsedLine> parseCommandLine(const std::vector<Command>& table,
   if (parsed) parsed->globals.output = outputFormatNamed(asked);
   if (output != nullptr) *output = outputFormatNamed(asked);
   return parsed;
+}
+
+void addHostAsLimit(CLI::App& app) {
+  app.add_option("--host")->group(kClientOptions)->type_name(kHostAsLimit);
 }
 
 CommandShape shapeOf(const std::vector<Command>& table) {

@@ -20,6 +20,9 @@ using Run = std::function<Result<int>(Context&)>;
 // The group of the options that a command does not pass on to a master.
 inline constexpr const char* kClientOptions = "client";
 
+// Declares `--host HOST` as another spelling of `--limit HOST`.
+void addHostAsLimit(CLI::App& app);
+
 struct Command {
   std::string name;
   std::string summary;  // one line, no full stop

@@ -340,6 +340,7 @@ Result<int> runCores(Context& context, const CoresOptions& options) {
 Run defineCores(CLI::App& app) {
   auto options = std::make_shared<CoresOptions>();
   app.add_option("TARGET", options->target);
+  addHostAsLimit(app);
   app.add_option("--fetch", options->directory);
   app.add_option("--core", options->core);
   return [options](Context& context) { return runCores(context, *options); };

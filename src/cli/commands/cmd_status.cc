@@ -516,6 +516,7 @@ Result<int> runStatus(Context& context, const WatchOptions& options) {
 Run defineStatus(CLI::App& app) {
   auto options = std::make_shared<WatchOptions>();
   addWatchOptions(app, *options);
+  addHostAsLimit(app);
   app.add_flag("-w,--watch", options->watch);
   app.add_flag("--strict", options->strict);
   app.add_option("--fail-on", options->fail_on)
@@ -733,6 +734,7 @@ Result<int> runTop(Context& context, WatchOptions options) {
 Run defineTop(CLI::App& app) {
   auto options = std::make_shared<WatchOptions>();
   addWatchOptions(app, *options);
+  addHostAsLimit(app);
   return [options](Context& context) { return runTop(context, *options); };
 }
 

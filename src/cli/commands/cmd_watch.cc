@@ -393,6 +393,7 @@ Result<int> runEvents(Context& context, const EventsOptions& options) {
 Run defineEvents(CLI::App& app) {
   auto options = std::make_shared<EventsOptions>();
   app.add_option("TARGET", options->target);
+  addHostAsLimit(app);
   app.add_option("--since", options->since);
   app.add_flag("-f,--follow", options->follow);
   return [options](Context& context) { return runEvents(context, *options); };

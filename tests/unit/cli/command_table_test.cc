@@ -46,6 +46,14 @@ TEST_CASE("commands: the help names each command that a master runs for a token"
     CHECK_MESSAGE(help.find(fmt::format("`{}`", name)) != std::string::npos, name);
 }
 
+TEST_CASE("commands: --host narrows the monitoring commands, and reaches a master as --limit") {
+  for (const char* command : {"status", "top", "events", "cores"}) {
+    const ParsedLine line = parseCommandLine(commandTable(), {command, "--host", "host2"}).value();
+    CHECK(line.globals.limit == "host2");
+    CHECK(line.options.empty());
+  }
+}
+
 TEST_CASE("commands: a new row is refused for every token until it names a role") {
   Inventory inventory;
   inventory.services[ServiceName("web")].service = ServiceName("web");
