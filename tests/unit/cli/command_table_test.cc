@@ -3,7 +3,7 @@
 #include <nlohmann/json.hpp>
 
 #include "cli/app.h"
-#include "cli/help/help.h"
+#include "cli/help/help_text.h"
 #include "model/commands/command_row.h"
 #include "serve/api/access.h"
 #include "serve/api/remote_command.h"
