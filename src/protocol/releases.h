@@ -27,7 +27,7 @@ struct PushRequest {
   std::string digest;  // of the whole release
   std::vector<ReleaseFile> files;
   std::string by{};        // who, for the journal; so in the next two that have it
-  bool share = false;      // the service cannot write to its release, so versions may share files
+  bool share = false;      // the service cannot write to its release, so it may share files
   std::string programs{};  // what its programs need of a host; the shim only keeps this text
 };
 struct PushNeed {

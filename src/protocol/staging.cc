@@ -12,11 +12,12 @@ CCTL_DESCRIBE(OfferRequest) {
   v("service", m.service), v("version", m.version), v.maybe("digest", m.digest);
   v.maybe("spec_digest", m.spec_digest), v.maybe("signatures", m.signatures);
   v.maybe("fact_names", m.fact_names), v.maybe("verify", m.verify);
+  v.maybe("own_copy", m.needs_own_copy);
 }
 CCTL_DESCRIBE(OtherVersion) { v("version", m.version), v("digest", m.digest); }
 CCTL_DESCRIBE(OfferReply) {
   v("has_release", m.has_release), v("has_spec", m.has_spec), v("has_signatures", m.has_signatures);
-  v.maybe("facts", m.facts), v("others", m.others);
+  v.maybe("facts", m.facts), v("others", m.others), v.maybe("held_by", m.held_by);
 }
 CCTL_DESCRIBE(StagedDeploy) {
   v("service", m.service), v("version", m.version), v.maybe("digest", m.digest);

@@ -35,6 +35,7 @@ struct OfferRequest {
   std::vector<std::string> signatures{};  // the SHA-256 of each text
   std::vector<std::string> fact_names{};  // as in HostFactsRequest
   bool verify = false;                    // a release whose files were modified counts as missing
+  bool needs_own_copy = false;            // so does one that was pushed with `share`
 };
 struct OtherVersion {
   std::string version{};
@@ -47,6 +48,9 @@ struct OfferReply {
   // Omitted if the host has both release and spec, because it passed the check when it got them.
   std::optional<HostFactsReply> facts{};
   std::vector<OtherVersion> others{};  // possible bases for patches, if the release is missing
+  // If the release is missing: a service that has it under the same version, as another process of
+  // the application does. A push then needs neither the files nor their list.
+  std::string held_by{};
 };
 
 // Asks which of many deploys the host lacks the release or the spec of. It verifies no files.

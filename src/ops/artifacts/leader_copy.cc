@@ -48,12 +48,12 @@ std::map<HostName, PushOutcome> spreadThroughLeader(Operation& operation,
   const uint64_t size = bytesOfRelease(info);
   std::map<HostName, PushOutcome> outcomes;
   if (size * hosts.size() < kLeastSavedByLeader || !operation.fleet.isWatched()) return outcomes;
-  std::vector<Result<bool>> has;
+  std::vector<Result<ServiceName>> held_by;
   Result<MasterRecord> masters;
   runTogether(operation, {[&] {
-                            has = forEachOf<bool>(
+                            held_by = forEachOf<ServiceName>(
                                 operation.fleet, hosts,
-                                [&](HostConnection* host) { return staging.has_release(*host); });
+                                [&](HostConnection* host) { return staging.held_by(*host); });
                           },
                           [&] { masters = readMasterRecord(operation.registers); }});
   if (!masters || masters->keys.empty()) return outcomes;
@@ -61,8 +61,11 @@ std::map<HostName, PushOutcome> spreadThroughLeader(Operation& operation,
   ReleaseSource::Holder& holder = *release.holder;
   std::vector<HostConnection*> lacking;
   for (size_t i = 0; i < hosts.size(); ++i) {
-    if (has[i] && !*has[i]) lacking.push_back(hosts[i]);
-    if (has[i] && *has[i] && holder.host.empty()) holder = {hosts[i]->name, info.service};
+    if (!held_by[i]) continue;
+    if (held_by[i]->empty())
+      lacking.push_back(hosts[i]);
+    else if (holder.host.empty())
+      holder = {hosts[i]->name, *held_by[i]};
   }
   if (holder.host.empty() && !lacking.empty()) {
     const Result<PushOutcome> uploaded = staging.upload(*lacking.front());

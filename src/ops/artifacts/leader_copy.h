@@ -11,7 +11,8 @@
 namespace cctl::ops {
 
 struct HostStaging {
-  std::function<Result<bool>(HostConnection&)> has_release;
+  // The service under whose name the host has the release; empty if it needs the files.
+  std::function<Result<ServiceName>(HostConnection&)> held_by;
   std::function<Result<PushOutcome>(HostConnection&)> upload;
   bool share = false;  // as in PushRequest
 };

@@ -147,7 +147,11 @@ class Pusher::Attempt {
 
  private:
   // Null unless a difference is shorter than the whole list.
-  const BaseVersion* baseOfList() const {
+  const BaseVersion* baseOfList() {
+    if (offer_ != nullptr && !offer_->held_by.empty()) {
+      same_release_.patchable.digest = info_.digest;
+      return &same_release_;
+    }
     const BaseVersion* base =
         best_ == Encoding::kPatch ? pusher_.packs_->nearestBase(offer_->others) : nullptr;
     return base != nullptr && base->changed.size() + base->removed.size() < info_.files.size()
@@ -209,6 +213,7 @@ class Pusher::Attempt {
   HostConnection& host_;
   const protocol::OfferReply* offer_;
   Encoding best_;
+  BaseVersion same_release_{};  // that another process has: the difference is empty
   PushOutcome outcome_;
   std::string pack_path_;
 };

@@ -27,13 +27,20 @@ std::string installedText(const ReleaseInfo& info, const PushOutcome& pushed) {
   return text;
 }
 
+// A write to a shared file would damage every version and process that has it. A container writes
+// to a layer of its own.
+bool mayShareFiles(const Manifest& manifest) {
+  return manifest.container || privilegeOf(manifest, {}).empty();
+}
+
 protocol::OfferRequest offerOf(const Staging& staging) {
   const ReleaseInfo& info = staging.release.info;
   return {.service = info.service.str(),
           .version = info.version.str(),
           .digest = staging.release.isNone() ? "" : info.digest,
           .spec_digest = staging.spec.empty() ? "" : sha256Hex(staging.spec),
-          .verify = !staging.verified};
+          .verify = !staging.verified,
+          .needs_own_copy = !staging.only_stores && !mayShareFiles(staging.manifest)};
 }
 
 // The host check must know the programs of a release.
@@ -41,12 +48,6 @@ bool needsReleaseFiles(const Staging& staging, const protocol::OfferReply& reply
   if (!reply.has_release) return true;
   if (staging.only_stores || staging.release.on_hosts->knows_programs) return false;
   return !reply.has_spec || (staging.has_new_hosts && !staging.verified);
-}
-
-// A write to a shared file would damage every version that has it. A container writes to a
-// layer of its own.
-bool mayShareFiles(const Manifest& manifest) {
-  return manifest.container || privilegeOf(manifest, {}).empty();
 }
 
 class Stager {
@@ -75,19 +76,19 @@ class Stager {
     // The leader has nothing to copy yet, but a later process or standby may get it from this host.
     is_first_holder_ = hosts.size() == 1 && staging_.release.holder->host.empty();
     if (is_first_holder_) return;
-    const auto has_release = [&](HostConnection& host) -> Result<bool> {
+    const auto held_by = [&](HostConnection& host) -> Result<ServiceName> {
       protocol::OfferRequest offer = offer_;
       offer.verify = false;
       CCTL_TRY(const auto reply, host.shim->call<protocol::OfferReply>(
                                      offer, Deadline::in(kRequestTimeout), operation_.cancel));
       CCTL_CHECK(checkHost(host, &reply));
-      return reply.has_release;
+      return reply.has_release ? info_.service : ServiceName(reply.held_by);
     };
     const auto upload = [&](HostConnection& host) {
       return stageFiles(host).map([](const Staged& staged) { return staged.pushed; });
     };
     spread_ = spreadThroughLeader(operation_, staging_.release, hosts,
-                                  {has_release, upload, mayShareFiles(staging_.manifest)});
+                                  {held_by, upload, mayShareFiles(staging_.manifest)});
   }
 
   Result<Staged> stageFiles(HostConnection& host) const {

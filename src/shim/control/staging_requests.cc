@@ -44,9 +44,12 @@ void replyToOffer(const Host& host, const protocol::OfferRequest& offer, bool ha
   reply.has_spec = getSpec(host.root, {offer.service, offer.spec_digest}).has_value();
   reply.has_signatures = has_release && hasOfferedSignatures(host.store, offer);
   if (!reply.has_release || !reply.has_spec) reply.facts = gatherFactsAndTrim(offer.fact_names);
-  if (!has_release)
+  if (!has_release) {
     for (const ReleaseManifest* other : host.store.releases(offer.service))
       if (other->version != offer.version) reply.others.push_back({other->version, other->digest});
+    if (const auto same = host.store.findInAnyService(offer.version, offer.digest))
+      reply.held_by = same->service;
+  }
   responder.reply(protocol::encodeReply(reply));
 }
 
@@ -150,7 +153,8 @@ KeptRequest onOffer(const Parts& parts, const protocol::OfferRequest& offer,
   if (const auto version = parseVersion(offer.version); !version)
     return reject(responder, version.error());
   const auto release = parts.host.store.share(offer.service, offer.version);
-  const bool installed = release && release->digest == offer.digest;
+  const bool installed =
+      release && release->digest == offer.digest && !(offer.needs_own_copy && release->share);
   if (installed && offer.verify)
     return std::make_shared<VerifiedOffer>(parts.host, release, offer, responder);
   replyToOffer(parts.host, offer, installed || offer.digest.empty(), responder);

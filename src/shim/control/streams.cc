@@ -400,6 +400,7 @@ std::shared_ptr<Request> beginListPush(Host& host, const protocol::PushListReque
   std::shared_ptr<const ReleaseManifest> base;
   for (const ReleaseManifest* one : host.store.releases(request.release.service))
     if (one->digest == request.base_digest) base = host.store.share(one->service, one->version);
+  if (!base) base = host.store.findInAnyService(request.release.version, request.base_digest);
   responder.item(protocol::encodeReply(protocol::PushListStart{base != nullptr}));
   return std::make_shared<ListPush>(host, request.release, base, responder);
 }

@@ -113,8 +113,9 @@ void FileCheck::finish() {
     problem_ = "content differs";
   } else if (::fstat(fd_.get(), &after) != 0 || nanos(after.st_mtim) != nanos(info_.st_mtim) ||
              nanos(after.st_ctim) != nanos(info_.st_ctim)) {
-    // Creating or removing a hard link changes ctime too.
-    if (++attempts_ < kMaxHashAttempts) {
+    // Creating or removing a hard link changes ctime too, once for each process of an application.
+    if (after.st_nlink == info_.st_nlink) ++attempts_;
+    if (attempts_ < kMaxHashAttempts) {
       sha_ = Sha256();
       return open();
     }

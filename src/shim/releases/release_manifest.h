@@ -34,7 +34,7 @@ struct ReleaseManifest {
   std::vector<protocol::ReleaseFile> files;  // sorted by path
   bool share = false;                        // as in its PushRequest
   std::string programs{};                    // likewise
-  // Services that share an image have the same object.
+  // Services that share an image, or the files of an application's release, have the same object.
   std::shared_ptr<InstalledCopy> copy = std::make_shared<InstalledCopy>();
 
   // Too many to handle in one turn of the loop.

@@ -66,6 +66,14 @@ const ReleaseManifest* releaseHaving(
   return nullptr;
 }
 
+bool hasLinkedFile(const ReleaseManifest& release, const std::string& dir) {
+  return ::geteuid() == 0 && !release.isImage() &&
+         std::ranges::any_of(release.files, [&](const ReleaseFile& file) {
+           struct stat info {};
+           return ::lstat(paths::join(dir, file.path).c_str(), &info) == 0 && info.st_nlink > 1;
+         });
+}
+
 // Such a tree changes the attributes of the release's files.
 bool hasWholeImageTree(const ReleaseManifest& release, const std::string& dir) {
   return release.isImage() && exists(paths::join(dir, paths::kImageRoot));
@@ -88,7 +96,7 @@ Incoming::~Incoming() {
   [[maybe_unused]] const auto removed = store_.removeFiles(manifest_, dir_);
 }
 
-Result<void> Incoming::begin() {
+void Incoming::chooseSources() {
   for (const ReleaseManifest* other : store_.releases(manifest_.service))
     others_.push_back(store_.share(other->service, other->version));
   // The processes of an application have the same release.
@@ -101,15 +109,27 @@ Result<void> Incoming::begin() {
     if (!manifest_.share || !other->share || other->isImage() != is_image ||
         hasWholeImageTree(*other, store_.dirOf(*other)))
       continue;
-    if (other->service == manifest_.service)
+    if (std::ranges::count(others_, other) > 0)
       sharing_.push_back(other);
     else if (is_image)
-      (std::ranges::count(others_, other) > 0 ? sharing_ : foreign_).push_back(other);
+      foreign_.push_back(other);
   }
+  // Another process comes before the service's own versions, which may be unshared copies.
+  const auto process = std::ranges::find_if(
+      sharing_, [this](const auto& other) { return other->service != manifest_.service; });
+  const bool follows_process = !is_image && process != sharing_.end();
+  if (follows_process) std::iter_swap(sharing_.begin(), process);
+  const auto base = follows_process ? sharing_.front() : store_.findIntactImage(manifest_.service);
+  if (std::ranges::count(sharing_, base) > 0) base_.emplace(base, store_.dirOf(*base));
+}
+
+bool Incoming::endsSharing() const {
+  return installed_ && installed_->share && !manifest_.share && !manifest_.isImage();
+}
+
+Result<void> Incoming::begin() {
+  chooseSources();
   CCTL_CHECK(checkSpace());
-  if (const auto base = store_.findIntactImage(manifest_.service);
-      std::ranges::count(sharing_, base) > 0)
-    base_.emplace(base, store_.dirOf(*base));
   CCTL_CHECK(makeDirs(parentOf(dir_)));
   if (::mkdir(dir_.c_str(), 0700) != 0) return failErrno(errno, dir_);
   return {};
@@ -137,7 +157,8 @@ Result<void> Incoming::checkSpace() const {
 
 bool Incoming::linkFrom(const ReleaseManifest* other, const ReleaseFile& file,
                         const std::string& path) const {
-  if (other == nullptr) return false;
+  // A release that was replaced meanwhile may have stopped sharing its files.
+  if (other == nullptr || store_.find(other->service, other->version) != other) return false;
   const std::string source = paths::join(store_.dirOf(*other), file.path);
   const mode_t mode = S_IFREG | (file.executable ? 0555U : 0444U);
   struct stat info {};
@@ -173,7 +194,7 @@ Result<void> Incoming::shareWithOtherServices() const {
   return {};
 }
 
-// Running containers have mounted the installed directories, so those must stay.
+// The installed directories must stay, because running processes work in them or have mounted them.
 Result<void> Incoming::repairInPlace() const {
   const std::string installed = store_.dirOf(manifest_);
   CCTL_TRY(const Fd top, cctl::openFile(installed, O_RDONLY | O_DIRECTORY));
@@ -219,12 +240,14 @@ Result<bool> Incoming::reuse(size_t budget) {
     if (!check_->step(budget)) return false;
     check_->removeCompiled();
     const Difference* altered = check_->altered();
-    if (!altered) return true;
-    damage_ = altered->text();
-    // Damage need not show in a fingerprint, and other versions may share the file.
-    for (const ReleaseManifest* other : store_.releases(manifest_.service))
-      other->copy->intact_fingerprint = 0;
-    damaged_ = check_->differences();
+    if (!altered && !endsSharing()) return true;
+    if (altered) {
+      damage_ = altered->text();
+      // Damage need not show in a fingerprint, and other versions may share the file.
+      for (const ReleaseManifest* other : store_.releases(manifest_.service))
+        other->copy->intact_fingerprint = 0;
+      damaged_ = check_->differences();
+    }
     check_.reset();
     CCTL_CHECK(begin());
   }
@@ -416,9 +439,18 @@ Result<bool> Incoming::finish() {
   if (!sealed_) CCTL_CHECK(seal());
   const std::string dir = store_.dirOf(manifest_);
   const bool is_shared = !sharedImageAt(dir).empty() && isDirectory(dir);
-  if (installed_ && installed_.get() == store_.find(manifest_.service, manifest_.version) &&
-      manifest_.isImage() && (is_shared || hasBuiltAttribute(imageTreeOf(dir)))) {
+  const bool is_there =
+      installed_ && installed_.get() == store_.find(manifest_.service, manifest_.version);
+  if (is_there && manifest_.isImage() && (is_shared || hasBuiltAttribute(imageTreeOf(dir)))) {
     CCTL_CHECK(repairInPlace());
+    return true;
+  }
+  if (is_there && damage_.empty() && endsSharing()) {
+    for (const ReleaseFile& file : manifest_.files)
+      if (file.link.empty()) damaged_.push_back({file.path, "shared"});
+    CCTL_CHECK(repairInPlace());
+    CCTL_CHECK(store_.writeRecord(manifest_));
+    store_.add(manifest_);
     return true;
   }
   CCTL_TRY(const bool installed, store_.install(manifest_, dir_, installed_.get()));
@@ -443,7 +475,7 @@ Result<void> Store::removeFiles(const ReleaseManifest& release, const std::strin
   const SharedNumber renewed = makeSharedNumber();
   remover_->begin(
       [this, dir, heir, renewed] {
-        IntactImage image(heir, dirOf(*heir));
+        IntactRelease image(heir, dirOf(*heir));
         image.survey(SIZE_MAX);
         if (!removeTree(dir)) return false;
         *renewed = image.renewedFingerprint();
@@ -469,6 +501,40 @@ std::optional<WallTime> Store::installedAt(const ReleaseManifest& release) const
   if (::stat(recordPath(release.service, release.version).c_str(), &record) != 0)
     return std::nullopt;
   return WallTime(Millis(record.st_mtim.tv_sec * 1'000 + record.st_mtim.tv_nsec / 1'000'000));
+}
+
+std::shared_ptr<const ReleaseManifest> Store::findInAnyService(const std::string& version,
+                                                               const std::string& digest) const {
+  for (const auto& [key, one] : releases_)
+    if (one->version == version && one->digest == digest) return one;
+  return nullptr;
+}
+
+// One file stands for all. A wrong answer only makes a later verification hash the files again.
+bool Store::hasSameInodes(const ReleaseManifest& one, const ReleaseManifest& other) const {
+  if (one.service == other.service || one.version != other.version || !one.share || !other.share ||
+      one.isImage() || one.files != other.files)
+    return false;
+  const auto file = std::ranges::find(one.files, std::string(), &ReleaseFile::link);
+  struct stat ours {};
+  struct stat theirs {};
+  return file != one.files.end() &&
+         ::lstat(paths::join(dirOf(one), file->path).c_str(), &ours) == 0 &&
+         ::lstat(paths::join(dirOf(other), file->path).c_str(), &theirs) == 0 &&
+         ours.st_ino == theirs.st_ino;
+}
+
+// Processes that share their files also share what is known of them, so one verification serves
+// all. New links have changed the files' ctime, which only the newest fingerprint knows.
+void Store::add(ReleaseManifest manifest) {
+  for (const auto& [key, other] : releases_) {
+    if (!hasSameInodes(manifest, *other)) continue;
+    other->copy->intact_fingerprint = manifest.copy->intact_fingerprint;
+    manifest.copy = other->copy;
+    break;
+  }
+  const Key key{manifest.service, manifest.version};
+  releases_[key] = std::make_shared<ReleaseManifest>(std::move(manifest));
 }
 
 std::shared_ptr<const ReleaseManifest> Store::findTwin(const std::string& service,
@@ -540,8 +606,7 @@ Result<void> Store::loadRecord(const std::string& name) {
     for (const auto& [other_key, other] : releases_)
       if (other->digest == manifest.digest && sharedImageAt(dirOf(*other)) == image)
         manifest.copy = other->copy;
-  const Key key{manifest.service, manifest.version};
-  releases_[key] = std::make_shared<ReleaseManifest>(std::move(manifest));
+  add(std::move(manifest));
   return {};
 }
 
@@ -684,8 +749,11 @@ Result<void> Store::adoptUnrecorded(const ReleaseManifest& manifest) {
   if (const Difference* altered = check.altered())
     return fail(Code::kRefused, "{} holds files that are not {} {} ({}); move it away",
                 dirOf(manifest), manifest.service, manifest.version, altered->text());
-  CCTL_CHECK(writeRecord(manifest));
-  releases_[{manifest.service, manifest.version}] = std::make_shared<ReleaseManifest>(manifest);
+  // Without the record, nothing says that its files are its own.
+  ReleaseManifest adopted = manifest;
+  adopted.share = manifest.share || hasLinkedFile(manifest, dirOf(manifest));
+  CCTL_CHECK(writeRecord(adopted));
+  add(std::move(adopted));
   return {};
 }
 
@@ -727,7 +795,7 @@ Result<bool> Store::install(const ReleaseManifest& manifest, const std::string& 
     ::rename(paths::join(aside, paths::kImageRoot).c_str(),
              paths::join(dirOf(manifest), paths::kImageRoot).c_str());
   CCTL_CHECK(syncDir(paths::serviceDir(root_, manifest.service)));
-  releases_[{manifest.service, manifest.version}] = std::make_shared<ReleaseManifest>(manifest);
+  add(manifest);
   manifest.copy->unstarted.insert(manifest.service);
   manifest.copy->checked.reset();
   // What stays of it goes at the next start of the shim.

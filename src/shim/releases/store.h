@@ -15,7 +15,7 @@
 #include "base/fd.h"
 #include "shim/os/background.h"
 #include "shim/os/shared_number.h"
-#include "shim/releases/intact_image.h"
+#include "shim/releases/intact_release.h"
 #include "shim/releases/release_check.h"
 #include "shim/releases/release_manifest.h"
 
@@ -30,6 +30,9 @@ constexpr size_t kLongestSignature = 16u << 10;  // bytes of one
 // is all. Else it first links or copies what other versions of the service have already, a slice at
 // a time, then takes the bytes of the rest, then moves the whole into place. Destroyed before that,
 // it leaves nothing. Must not outlive its store.
+//
+// Files are linked only between releases that were pushed with `share`: the versions of a service,
+// and the processes of an application. A later push without it replaces the links with copies.
 class Incoming {
  public:
   ~Incoming();
@@ -67,6 +70,9 @@ class Incoming {
   Incoming(Store& store, ReleaseManifest manifest, std::vector<protocol::ReleaseFile> order);
 
   [[nodiscard]] Result<void> begin();
+  void chooseSources();
+  // Whether the service can now write to an installed release that may share its files.
+  bool endsSharing() const;
   [[nodiscard]] Result<void> makeDirectoryOrLink(const protocol::ReleaseFile& file);
   [[nodiscard]] Result<void> openNext();
   [[nodiscard]] Result<void> openFile(const protocol::ReleaseFile& file);
@@ -93,7 +99,7 @@ class Incoming {
   std::vector<protocol::ReleaseFile> order_;  // as in the request
   std::string dir_;
   TreeCursor cursor_{dir_};
-  std::optional<IntactImage> base_;
+  std::optional<IntactRelease> base_;
   SharedNumber sealed_fingerprint_ = makeSharedNumber();
   std::string last_parent_;  // the directory that was made last
   uint32_t reuse_next_ = 0;
@@ -137,6 +143,9 @@ class Store {
   // kNoSpace: it would not fit.
   [[nodiscard]] Result<std::unique_ptr<Incoming>> push(const protocol::PushRequest& request);
 
+  // The release with this version and digest, whichever service has it; else null.
+  std::shared_ptr<const ReleaseManifest> findInAnyService(const std::string& version,
+                                                          const std::string& digest) const;
   // Another service's release of this image, if the service could share it; else null.
   std::shared_ptr<const ReleaseManifest> findTwin(const std::string& service,
                                                   const std::string& version,
@@ -174,6 +183,9 @@ class Store {
 
   // The service's newest image that has a fingerprint; else null.
   std::shared_ptr<const ReleaseManifest> findIntactImage(const std::string& service) const;
+  bool hasSameInodes(const ReleaseManifest& one, const ReleaseManifest& other) const;
+  // Lists a release that is in place.
+  void add(ReleaseManifest manifest);
   [[nodiscard]] Result<void> loadRecords();
   [[nodiscard]] Result<void> loadRecord(const std::string& name);
   [[nodiscard]] Result<void> writeRecord(const ReleaseManifest& manifest) const;

@@ -1,4 +1,4 @@
-"""Versions share their unchanged files."""
+"""Versions share their unchanged files, and the processes of an application share all."""
 
 import json
 import os
@@ -64,6 +64,51 @@ class Links(SharedFilesCase):
         self.deploy("mixed", "4")
         for place in self.stored, self.installed:
             self.assertEqual(place("mixed", "4").stat().st_nlink, 1)
+
+
+class Processes(SharedFilesCase):
+    def application(self, name, processes):
+        self.c.manifest(name, f"service: {name}\nplace: {{hosts: [host1]}}\nrun: [sleep, 1d]\nuser: auto\n"
+                              f"workdir: release\nupgrade: {{observe: 0s}}\nprocesses: {{{processes}}}\n")
+
+    def sharing(self, name, version, processes):
+        """Those that have the first one's inode."""
+        first = self.installed(f"{name}-{processes[0]}", version)
+        return "".join(one for one in processes if self.installed(f"{name}-{one}", version).samefile(first))
+
+    def test_only_a_process_that_can_write_has_its_own_copy(self):
+        self.application("shop", "a: {}, admin: {user: root}, b: {}, c: {}")
+        self.deploy("shop", "1")
+        self.assertEqual(self.sharing("shop", "1", "abc"), "abc")
+        self.assertEqual(self.installed("shop-admin", "1").stat().st_nlink, 1)
+
+        directory = self.installed("shop-b", "1").parent.stat().st_ino
+        self.c.edit("shop", "b: {}", "b: {user: root}")
+        self.c.run("apply", "--yes")
+        self.assertEqual(self.sharing("shop", "1", "abc"), "ac")
+        self.assertEqual(self.installed("shop-b", "1").parent.stat().st_ino, directory)
+        self.c.kill_shim(1)
+        self.deploy("shop", "2")
+        self.assertEqual(self.installed("shop-b", "1").stat().st_nlink, 1)
+        self.installed("shop-b", "1").write_bytes(b"written by root")
+        self.c.run("verify", "shop-a", "shop-c")
+
+    def test_repair_retirement_and_pruning_leave_the_others_whole(self):
+        for number in range(1100):  # such a list is sent only once
+            (self.source / str(number)).write_text(str(number))
+        self.application("many", "a: {}, b: {}, c: {}")
+        self.deploy("many", "1")
+        self.installed("many-b", "1").write_bytes(bytes(len(self.content)))
+        self.assertEqual(self.c.run("verify", "many", check=77).stdout.count("large: content differs"), 3)
+        self.c.run("deploy", "many", "1")
+        self.assertEqual(self.sharing("many", "1", "abc"), "abc")
+        self.deploy("many", "2")
+        self.c.edit("many", "a: {}, ", "")
+        self.c.run("apply", "--yes")
+        self.c.run("release", "prune", "many", "--keep", "1", "--yes")
+        self.c.run("restart", "many", "--yes")
+        self.c.run("verify", "many")
+        self.assertEqual(self.sharing("many", "2", "bc"), "bc")
 
 
 class Uploads(SharedFilesCase):
