@@ -12,13 +12,23 @@ void addRunningDependencies(const RunningServices& running, const std::string& s
 
 }  // namespace
 
-std::set<std::string> nextToStop(const RunningServices& running) {
+std::set<std::string> servicesInNeeds(const std::vector<std::string>& needs) {
+  std::set<std::string> services;
+  for (const std::string& need : needs) services.insert(need.substr(0, need.find(' ')));
+  return services;
+}
+
+RunningServices withIndirectDependencies(const RunningServices& running) {
   RunningServices indirect;
-  std::set<std::string> next;
-  for (const auto& [service, needs] : running) {
+  for (const auto& [service, needs] : running)
     addRunningDependencies(running, service, indirect[service]);
-    next.insert(service);
-  }
+  return indirect;
+}
+
+std::set<std::string> nextToStop(const RunningServices& running) {
+  const RunningServices indirect = withIndirectDependencies(running);
+  std::set<std::string> next;
+  for (const auto& [service, needs] : running) next.insert(service);
   for (const auto& [service, needs] : indirect)
     for (const std::string& needed : needs)
       if (!indirect.at(needed).contains(service)) next.erase(needed);

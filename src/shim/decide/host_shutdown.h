@@ -4,6 +4,7 @@
 #include <map>
 #include <set>
 #include <string>
+#include <vector>
 
 #include "base/clock.h"
 
@@ -20,6 +21,12 @@ inline constexpr Millis kStopInOrderWithin{60'000};
 
 // The services that still run, each with those that it depends on.
 using RunningServices = std::map<std::string, std::set<std::string>>;
+
+// The services behind GenerationSpec::needs.
+std::set<std::string> servicesInNeeds(const std::vector<std::string>& needs);
+
+// Each service with all those of `running` that it depends on, also through others.
+RunningServices withIndirectDependencies(const RunningServices& running);
 
 // Those that no other one depends on. Generations of different ages can form a cycle, whose
 // services stop together.

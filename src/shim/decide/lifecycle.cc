@@ -120,8 +120,13 @@ class LifecycleStep {
   void prepare(StartCause cause) {
     attempt_ = {};
     process_.reset();  // of a process that ended while the spec could not be read
+    record_.booted_at.reset();
     enter(Phase::kPreparing);
     emit(act::Prepare{cause});
+  }
+
+  void handle(const on::DependenciesSettled&) {
+    if (state_.awaits_dependencies) prepare(StartCause::kRequestOrBoot);
   }
 
   void handle(const on::Prepared&) {
@@ -690,7 +695,11 @@ class LifecycleStep {
     }
     if (resume.lost_process && spec_.restart.when == RestartWhen::kNever)
       return failWith("ended while no shim ran; its status is not known");
-    prepare(StartCause::kRequestOrBoot);
+    if (!record_.booted_at || spec_.needs.empty() || spec_.schedule)
+      return prepare(StartCause::kRequestOrBoot);
+    process_.reset();
+    enter(Phase::kPreparing);
+    state_.awaits_dependencies = true;
   }
 
   // ---- Bookkeeping ----
@@ -710,6 +719,7 @@ class LifecycleStep {
 
   void enter(Phase phase, std::optional<Millis> time_limit = std::nullopt) {
     if (std::exchange(state_.phase, phase) != phase) state_.since = record_.since = in_.wall;
+    state_.awaits_dependencies = false;
     state_.deadline.reset();
     if (time_limit) state_.deadline = in_.now + std::max(Millis(0), *time_limit);
     record_.failure.clear();

@@ -89,7 +89,8 @@ struct Lifecycle {
   bool on_schedule = false;              // a job that is scheduled again after this run
   bool awaits_port = false;              // the journal already says so
   bool awaits_data = false;              // likewise
-  bool retries_slowly = false;           // likewise; until it has been stable
+  bool awaits_dependencies = false;      // in kPreparing, before the preparation has begun
+  bool retries_slowly = false;           // the journal says so; until it has been stable
 };
 
 // All else that a step depends on.

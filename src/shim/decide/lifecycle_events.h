@@ -130,6 +130,8 @@ struct Resume {
   bool lost_process = false;
   std::string schedule_problem{};
 };
+// Its wait for its dependencies is over; see boot_order.h.
+struct DependenciesSettled {};
 
 }  // namespace on
 
@@ -138,7 +140,8 @@ using LifecycleEvent =
                  on::Prepared, on::StartFailed, on::ReleaseAltered, on::Spawned, on::MainChanged,
                  on::MainEnded, on::Exited, on::Healthy, on::Unhealthy, on::NotReady,
                  on::MemoryExceeded, on::StatusText, on::ExtendTimeout, on::MainNamed, on::Adopted,
-                 on::MissedExit, on::EarlierExit, on::Unrecorded, on::Resume>;
+                 on::MissedExit, on::EarlierExit, on::Unrecorded, on::Resume,
+                 on::DependenciesSettled>;
 
 namespace act {
 
@@ -163,7 +166,7 @@ struct Signal {
   int number;
   bool main_only = false;
 };
-// Sends SIGQUIT to the JVMs that handle it.
+// Sends SIGQUIT to the JVMs that handle it. The exit's last lines omit the dump.
 struct RequestStacks {};
 // Signals what the main process has left. Leads to Exited once that is gone.
 struct Clear {

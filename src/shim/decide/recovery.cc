@@ -87,7 +87,7 @@ Boot bootOf(const StateData& state, const std::string& boot_id) {
   return state.boot_id.empty() ? Boot::kUnknown : Boot::kNew;
 }
 
-std::vector<Event> resetAfterBoot(StateData& state, Boot boot) {
+std::vector<Event> resetAfterBoot(StateData& state, Boot boot, SteadyTime now) {
   std::vector<Event> events;
   for (InstanceRecord& instance : state.instances) {
     for (GenerationRecord& record : instance.generations) {
@@ -96,7 +96,10 @@ std::vector<Event> resetAfterBoot(StateData& state, Boot boot) {
       record.backoff = {};  // its times are of the last boot's clock
       record.booting = boot == Boot::kNew && record.was_ready && (record.up || record.waits);
       record.up = record.generation == instance.current && !instance.held;
-      if (record.up) record.failure.clear();
+      record.booted_at.reset();
+      if (!record.up) continue;
+      record.failure.clear();
+      record.booted_at = std::chrono::ceil<Millis>(now.time_since_epoch());
     }
     if (instance.held && instance.current != 0)
       events.push_back(eventAbout({instance.ref, instance.current}, EventKind::kStop,

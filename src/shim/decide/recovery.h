@@ -22,7 +22,7 @@ inline constexpr Millis kConfirmWithin{15'000};
 enum class Boot { kSame, kNew, kUnknown /* the state was lost, or there was none */ };
 Boot bootOf(const StateData& state, const std::string& boot_id);
 // For kNew and kUnknown: only the current generations are desired. Returns events for the journal.
-std::vector<protocol::Event> resetAfterBoot(StateData& state, Boot boot);
+std::vector<protocol::Event> resetAfterBoot(StateData& state, Boot boot, SteadyTime now);
 
 // A process as the kernel shows it now, or as the anchor's exit log does.
 struct SeenProcess {

@@ -45,6 +45,8 @@ struct GenerationRecord {
   bool was_ready = false;  // since it was prepared
   bool waits = false;      // since the boot, for a command that says that it belongs here
   bool booting = false;    // it ran before the boot, and has not been stable since
+  // The steady clock's time at the boot, until the first start since then; see decide/boot_order.h.
+  std::optional<Millis> booted_at{};
   int restarts = 0;
   int crashes = 0;  // see protocol::CrashSeries
   WallTime crashing_since{};

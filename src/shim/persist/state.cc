@@ -43,7 +43,7 @@ CCTL_FIELDS(GenerationRecord) {
   v("was_ready", m.was_ready), v("restarts", m.restarts), v.maybe("backoff", m.backoff);
   v.maybe("failure", m.failure), v.maybe("waits", m.waits), v.maybe("links", m.links);
   v.maybe("crashes", m.crashes), v.maybe("crashing_since", m.crashing_since);
-  v.maybe("booting", m.booting);
+  v.maybe("booting", m.booting), v.maybe("booted_at", m.booted_at);
   v("since", m.since), v.maybe("process", m.process), v("last_exit", m.last_exit);
 }
 CCTL_FIELDS(JobRecord) {

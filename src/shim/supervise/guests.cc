@@ -14,7 +14,7 @@ constexpr Millis kHoldPoll{100};
 bool isAtWorkOnData(const Generation& one) {
   const Phase phase = one.state().phase;
   return !one.state().atRest() && phase != Phase::kBackoff && phase != Phase::kScheduled &&
-         !one.isParked();
+         !one.isParked() && !one.state().awaits_dependencies;
 }
 
 }  // namespace

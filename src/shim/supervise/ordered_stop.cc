@@ -21,8 +21,7 @@ void OrderedStop::advance() {
   for (const Generation* one : generations_.all()) {
     if (ended_.contains(one->id())) continue;
     left.push_back(one->id());
-    std::set<std::string>& needs = running[one->spec().service];
-    for (const std::string& need : one->spec().needs) needs.insert(need.substr(0, need.find(' ')));
+    running[one->spec().service].merge(servicesInNeeds(one->spec().needs));
   }
   if (left.empty()) {
     order_lasts_.reset();

@@ -8,6 +8,7 @@
 #include "shim/decide/redaction.h"
 #include "shim/decide/status.h"
 #include "shim/supervise/backups.h"
+#include "shim/supervise/boot_waits.h"
 #include "shim/supervise/guests.h"
 #include "shim/supervise/ordered_stop.h"
 #include "shim/supervise/port_allocator.h"
@@ -111,10 +112,12 @@ Supervisor::Supervisor(const Platform& platform)
           [this](const Generation& changed) {
             backups_->onChange(changed);
             guests_->followSoon();
+            boot_waits_->onChange(changed);
             socket_keeper_->onChange(changed);
           },
           [this](const protocol::GenerationSpec& spec) { return guests_->accessOf(spec); })),
       guests_(std::make_unique<Guests>(platform, *generations_)),
+      boot_waits_(std::make_unique<BootWaits>(platform, *generations_, *guests_)),
       takeover_(std::make_unique<Takeover>(platform, *generations_)),
       ports_(std::make_unique<PortAllocator>(platform, *generations_)),
       renderings_(std::make_unique<Renderings>(platform, *generations_)),
@@ -445,6 +448,7 @@ std::vector<protocol::InstanceStatus> Supervisor::status(const std::string& serv
           is_current ? generations_->load(id).value_or(nullptr) : generations_->find(id);
       if (!loaded || (!is_current && loaded->state().phase == Phase::kStopped)) continue;
       protocol::InstanceStatus& status = found.emplace_back(statusIn(instance, *loaded));
+      if (std::string note = boot_waits_->noteOf(*loaded); !note.empty()) status.note = note;
       // A guest waits if a command has stopped it for its owner.
       if ((loaded->isParked() && !loaded->isPaused()) || (status.waits && !status.data_of.empty()))
         if (std::string why = guests_->whyClosed(loaded->spec()); !why.empty())

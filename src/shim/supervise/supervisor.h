@@ -19,6 +19,7 @@
 namespace cctl::shim {
 
 class Backups;
+class BootWaits;
 class Generation;
 class Generations;
 class Guests;
@@ -113,6 +114,7 @@ class Supervisor {
   Storage& storage_;
   const std::unique_ptr<Generations> generations_;
   const std::unique_ptr<Guests> guests_;
+  const std::unique_ptr<BootWaits> boot_waits_;
   const std::unique_ptr<Takeover> takeover_;
   const std::unique_ptr<PortAllocator> ports_;
   const std::unique_ptr<Renderings> renderings_;

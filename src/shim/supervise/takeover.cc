@@ -25,7 +25,8 @@ void Takeover::begin() {
   for (InstanceRecord& instance : state.instances)
     instance.in_handover = storage_.hasHandoverMark(instance.ref);
   if (boot_ != Boot::kSame)
-    for (protocol::Event& event : resetAfterBoot(state, boot_)) storage_.journal(std::move(event));
+    for (protocol::Event& event : resetAfterBoot(state, boot_, platform_.loop.now()))
+      storage_.journal(std::move(event));
   storage_.touch();
   // Also after a boot: its first shim may have died before it recorded what it had started.
   if (!storage_.slotsAreComplete()) refillSlots();

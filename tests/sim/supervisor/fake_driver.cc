@@ -93,6 +93,7 @@ class FakePreparation final : public Preparation {
 
   void begin(StartCause cause) override {
     machine_.progress.onAttempt(id_);
+    machine_.oracle.onAttempt(id_);
     machine_.due_runs.erase(id_);
     if (cause == StartCause::kJobRun && !machine_.in_request)
       machine_.due_runs[id_] = machine_.now() - machine_.now().time_since_epoch() % kJobPeriod;

@@ -117,6 +117,7 @@ class FakeStorage final : public Storage {
     GenerationSpec spec = disk_.specs.at(id);
     if (machine_.mutant == Mutant::kIgnoresStateful) spec.stateful = false;
     if (machine_.mutant == Mutant::kIgnoresGuests) spec.data_of.clear();
+    if (machine_.mutant == Mutant::kIgnoresDependencies) spec.needs.clear();
     if (machine_.mutant == Mutant::kNeverRestarts)
       spec.restart.when = protocol::RestartWhen::kNever;
     if (machine_.mutant == Mutant::kRunsNoJob && spec.schedule) spec.schedule->cron = "0 0 29 2 *";

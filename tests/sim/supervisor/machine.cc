@@ -88,6 +88,7 @@ void Machine::suffer(Fault fault) {
   }
   if (fault == Fault::kPowerFails) {
     ++boot;
+    oracle.onBoot();
     if (oneIn(2)) disk.data_mounted_at = within(20'000);
     for (const auto& [pid, process] : std::map(processes)) reap(pid);
     disk.written = disk.synced;

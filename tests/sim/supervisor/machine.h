@@ -37,7 +37,8 @@ enum class Mutant {
   kSavesRunningFiles,
   kForgetsBackupRecord,
   kIgnoresBackupSchedule,
-  kIgnoresGuests
+  kIgnoresGuests,
+  kIgnoresDependencies
 };
 
 enum class Fault { kSupervisorDies, kAnchorDies, kBothDie, kPowerFails, kDiskFills };

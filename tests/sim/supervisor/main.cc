@@ -26,6 +26,7 @@ constexpr Expectation kExpectations[] = {
     {Mutant::kNoPidSlot, Invariant::kOneMain, "fills no PID slot"},
     {Mutant::kIgnoresStateful, Invariant::kOneStateful, "ignores `stateful`"},
     {Mutant::kIgnoresGuests, Invariant::kCurrentData, "ignores `data_of`"},
+    {Mutant::kIgnoresDependencies, Invariant::kBootOrder, "starts all at once after a boot"},
     {Mutant::kIgnoresJournal, Invariant::kExitOnce, "does not search the journal for an exit"},
     {Mutant::kReapsFirst, Invariant::kExitKept, "reaps before it journals"},
     {Mutant::kTrustsPid, Invariant::kNoForeignSignal, "ignores start times"},

@@ -1,5 +1,7 @@
 #include "sim/supervisor/oracle.h"
 
+#include <algorithm>
+
 #include "sim/supervisor/machine.h"
 
 namespace cctl::shim::sim {
@@ -63,6 +65,29 @@ void Oracle::onDataReplaced() {
   for (const auto& [pid, process] : machine_.processes)
     require(!process.runsService() || process.id.ref.service == "db", Invariant::kCurrentData,
             "a guest runs on a replaced copy of the data");
+}
+
+void Oracle::onBoot() { boot_ = {machine_.now()}; }
+
+void Oracle::onAttempt(const GenerationId& id) {
+  if (boot_) boot_->attempts.push_back(id);
+}
+
+// Nothing that depends on it may have been started, if this is its first attempt and it is in time.
+void Oracle::onNotifies(const Process& process) const {
+  const protocol::GenerationSpec& spec = machine_.disk.specs.at(process.id);
+  if (!boot_ || process.role != Role::kProgram || spec.ready.kind != protocol::ProbeKind::kNotify ||
+      machine_.now() >= boot_->at + spec.start_timeout ||
+      std::ranges::count(boot_->attempts, process.id.ref, &GenerationId::ref) != 1)
+    return;
+  const auto needs = [](const protocol::GenerationSpec& one, const std::string& service) {
+    return std::ranges::count(one.needs, service) > 0;
+  };
+  for (const GenerationId& id : boot_->attempts) {
+    const protocol::GenerationSpec& other = machine_.disk.specs.at(id);
+    require(other.schedule || !needs(other, spec.service) || needs(spec, other.service),
+            Invariant::kBootOrder, "an instance starts before its dependency after a boot");
+  }
 }
 
 void Oracle::checkCommands() const {

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <map>
+#include <optional>
 #include <set>
 #include <string>
 #include <vector>
@@ -25,7 +26,8 @@ enum class Invariant {
   kBackupIsWhole,
   kBackupNotRefused,
   kBackupsGoOn,
-  kCurrentData
+  kCurrentData,
+  kBootOrder
 };
 
 // Thrown, to end the schedule.
@@ -50,6 +52,12 @@ class Oracle {
   // The data of `db` is copied or replaced at this moment.
   void onDataReplaced();
   void onHandoverEnded() { has_data_left_ = false; }
+  // The order after a boot is checked until the first request, because requests change it.
+  void onBoot();
+  void onRequest() { boot_.reset(); }
+  void onAttempt(const GenerationId& id);
+  // The process is about to send READY=1.
+  void onNotifies(const Process& process) const;
   void checkCommands() const;
   // Once every process has ended.
   void checkJournal() const;
@@ -67,7 +75,13 @@ class Oracle {
     std::set<WallTime> job_runs;
   };
 
+  struct BootHistory {
+    WallTime at;
+    std::vector<GenerationId> attempts{};
+  };
+
   const Machine& machine_;
+  std::optional<BootHistory> boot_;
   std::map<protocol::InstanceRef, Instance> instances_;
   std::set<uint64_t> runs_;
   std::set<uint64_t> may_lack_exit_;

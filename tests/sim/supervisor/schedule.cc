@@ -31,6 +31,9 @@ protocol::GenerationSpec randomSpec(Machine& machine, const GenerationId& id) {
   spec.argv = {"program"};
   spec.stateful = spec.service == "db";
   if (machine.has_guests && !spec.stateful) spec.data_of = "db";
+  // Generations of different ages can form a cycle.
+  if (!spec.stateful && id.generation % 4 != 0) spec.needs = {"db", "elsewhere"};
+  if (spec.stateful && id.generation % 5 == 0) spec.needs = {"job", "web"};
   spec.overlaps = machine.has_guests && spec.stateful && machine.oneIn(2);
   if (spec.stateful && !machine.oneIn(3)) spec.backup = randomBackup(machine);
   spec.start_timeout = Millis(1'500);
@@ -92,6 +95,7 @@ class Session {
     for (auto& [pid, process] : machine_.processes) {
       if (!process.runsService() || process.notifies_at > machine_.now()) continue;
       process.notifies_at = kNever;
+      machine_.oracle.onNotifies(process);
       supervisor_.onNotification(
           pid,
           {{"READY", "1"}, {"STATUS", "up"}, {"MAINPID", std::to_string(process.names_as_main)}});
@@ -106,6 +110,7 @@ class Session {
   }
 
   void sendRandomRequest() {
+    machine_.oracle.onRequest();
     const InstanceRef ref{kServices.at(static_cast<size_t>(machine_.below(kServices.size())))};
     const InstanceRecord* instance = storage_->find(ref);
     if (!instance) return deploy(ref);
