@@ -207,6 +207,7 @@ class Parser {
 
   Result<void> readNames() {
     for (const DynamicEntry& entry : dynamic_) {
+      if (entry.tag == kTagRunpath) file_.has_runpath = true;
       if (entry.tag != kTagNeeded) continue;
       if (file_.needed.size() == kMaxNeeded)
         return fail(Code::kCorrupt, "an ELF file that needs an absurd number of libraries");

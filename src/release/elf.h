@@ -63,6 +63,7 @@ struct ElfFile {
   // The highest GLIBC_x.y that it asks of each library, and each GLIBC_ABI_*, in this form:
   // "libm.so.6:GLIBC_2.35".
   std::vector<std::string> glibc_versions;
+  bool has_runpath = false;  // `run_path` is DT_RUNPATH, which its libraries do not inherit
 
   bool isStatic() const { return runnable && interpreter.empty() && needed.empty(); }
   bool forMusl() const;

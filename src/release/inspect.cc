@@ -25,6 +25,7 @@ ElfNeeds needsOf(const std::string& path, const ElfFile& file) {
   needs.glibc = file.glibc;
   needs.glibc_versions = file.glibc_versions;
   needs.run_path = file.run_path;
+  needs.has_runpath = file.has_runpath;
   return needs;
 }
 

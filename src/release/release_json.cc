@@ -22,6 +22,7 @@ Json toJson(const ElfNeeds& elf) {
   Json json = {{"path", elf.path},     {"machine", elf.machine}, {"interpreter", elf.interpreter},
                {"needed", elf.needed}, {"glibc", elf.glibc},     {"run_path", elf.run_path}};
   if (!elf.glibc_versions.empty()) json["glibc_versions"] = elf.glibc_versions;
+  if (elf.has_runpath) json["has_runpath"] = true;
   return json;
 }
 
@@ -70,6 +71,7 @@ Result<ElfNeeds> elfOf(const Json& json) {
   elf.glibc = textOf(json, "glibc");
   elf.glibc_versions = json.value("glibc_versions", std::vector<std::string>());
   elf.run_path = textOf(json, "run_path");
+  elf.has_runpath = json.value("has_runpath", false);
   return elf;
 }
 

@@ -36,6 +36,7 @@ struct ElfNeeds {
   std::string run_path{};           // DT_RUNPATH, else DT_RPATH
   // As in ElfFile. Empty in a release that was added before 0.10.0.
   std::vector<std::string> glibc_versions{};
+  bool has_runpath = false;  // false also in a release that was added before 0.11.0
 
   bool isStatic() const { return interpreter.empty() && needed.empty(); }
   friend bool operator==(const ElfNeeds&, const ElfNeeds&) = default;

@@ -2,6 +2,7 @@
 
 #include <tuple>
 
+#include "base/append.h"
 #include "model/core/host_paths.h"
 #include "model/core/image_layout.h"
 #include "release/image/host_needs.h"
@@ -22,6 +23,11 @@ std::vector<std::string> commandWords(const Manifest& manifest) {
     if (const auto* exec = std::get_if<ExecProbe>(probe))
       for (const TemplateText& word : exec->argv) words.push_back(word.text);
   return words;
+}
+
+std::string libraryPathOf(const Manifest& manifest) {
+  const auto found = manifest.env.find("LD_LIBRARY_PATH");
+  return found == manifest.env.end() ? "" : found->second.text;
 }
 
 std::string missingUserText(const std::string& user) {
@@ -86,6 +92,7 @@ HostCheck::HostCheck(const ReleaseInfo& release, const Manifest& manifest)
     : release_(release),
       user_(manifest.hostUser()),
       elf_in_use_(release::elfFilesInUse(release, commandWords(manifest))),
+      libraries_(release, libraryPathOf(manifest)),
       requirements_(manifest.container
                         ? release::containerRequirements(*manifest.container)
                         : release::hostRequirements(release, manifest.run.front().text,
@@ -99,6 +106,7 @@ HostCheck::HostCheck(const ReleaseInfo& release, const Manifest& manifest)
     versions.insert(elf.glibc_versions.begin(), elf.glibc_versions.end());
   for (const std::string& version : versions)
     for (const char* question : {"defines:", "lacks:"}) names_.push_back(question + version);
+  appendTo(names_, libraries_.factNames());
   if (!user_.empty()) names_.push_back("user:" + user_);
   if (manifest.hasAutoAccount())
     requirements_.push_back(
@@ -108,21 +116,23 @@ HostCheck::HostCheck(const ReleaseInfo& release, const Manifest& manifest)
     for (std::string& name : requirement.factNames()) names_.push_back(std::move(name));
 }
 
-release::Fit HostCheck::fitOf(const HostFacts& facts) const {
-  const auto fields = [](const HostFacts& of) {
-    return std::tie(of.machine, of.glibc, of.libraries, of.interpreters, of.defines);
+release::Fit HostCheck::fitOf(const release::ProbedHost& host) const {
+  const auto fields = [](const release::ProbedHost& one) {
+    const HostFacts& of = one.facts;
+    return std::tie(of.machine, of.glibc, of.libraries, of.interpreters, of.defines, one.paths);
   };
   const std::lock_guard lock(mutex_);
-  if (!last_facts_ || fields(*last_facts_) != fields(facts)) {
-    last_fit_ = release::judgeFit(release_, elf_in_use_, facts);
-    last_facts_ = facts;
+  if (!last_host_ || fields(*last_host_) != fields(host)) {
+    last_fit_ =
+        release::judgeFit(libraries_.withoutFound(release_, host.paths), elf_in_use_, host.facts);
+    last_host_ = host;
   }
   return last_fit_;
 }
 
 Result<std::string> HostCheck::judge(const HostConnection& host,
                                      const release::ProbedHost& probed) const {
-  release::Fit fit = fitOf(probed.facts);
+  release::Fit fit = fitOf(probed);
   Code code = Code::kRefused;
   const std::string release_dir =
       paths::releaseDir(host.root, release_.service.str(), release_.version.str());

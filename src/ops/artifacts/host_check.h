@@ -12,6 +12,7 @@
 #include "protocol/staging.h"
 #include "release/fit.h"
 #include "release/host_facts.h"
+#include "release/library_search.h"
 #include "release/requirements.h"
 
 namespace cctl::ops {
@@ -46,17 +47,18 @@ class HostCheck {
                                           const release::ProbedHost& probed) const;
 
  private:
-  release::Fit fitOf(const HostFacts& facts) const;
+  release::Fit fitOf(const release::ProbedHost& host) const;
 
   const ReleaseInfo& release_;
   std::string user_;
   std::set<std::string> elf_in_use_;
+  release::LibrarySearch libraries_;
   std::vector<release::Requirement> requirements_;
   std::vector<std::string> names_;
 
   // Hosts are mostly alike, and judging a large release takes time and memory.
   mutable std::mutex mutex_;
-  mutable std::optional<HostFacts> last_facts_;
+  mutable std::optional<release::ProbedHost> last_host_;
   mutable release::Fit last_fit_;
 };
 

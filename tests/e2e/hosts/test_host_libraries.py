@@ -47,6 +47,20 @@ class HostLibraries(SharedCluster):
         self.install(self.library("libported.so.1", "GLIBC_2.99"))
         self.c.run("deploy", "ported", "1")
 
+    def test_runpath_and_the_variable_lead_to_a_vendors_directory(self) -> None:
+        library = self.library("libvendor.so.1", "ONE")
+        directory = self.c.bed.live_root(1) / "opt/vendor"
+        directory.mkdir()
+        (directory / library.name).write_bytes(library.read_bytes())
+        for service, run_path, variable, status in (("astray", "/opt", "/opt/other", 77), ("runpath", "/opt/vendor", "", 0),
+                                                    ("variable", "/opt", "/opt/other:/opt/vendor", 0)):
+            self.c.manifest(service, f"service: {service}\nplace: {{hosts: [host1]}}\nrun: [bin/app]\n"
+                                     f"env: {{LD_LIBRARY_PATH: '{variable}'}}\nupgrade: {{observe: 0s}}\n")
+            program = self.compile(PROGRAM, "app", library, f"-Wl,-rpath,{run_path}")
+            self.c.release(service, "1", {"bin/app": program.read_bytes()})
+            done = self.c.run("deploy", service, "1", check=status)
+            self.assertEqual("neither the release nor the host has" in done.stderr, status != 0)
+
     def test_doctor_names_a_replaced_library_until_the_restart(self) -> None:
         def findings() -> list[tuple[str, str]]:
             return [(one["problem"], one["do"]) for one in self.c.json("doctor")["findings"]

@@ -1,0 +1,44 @@
+#include "release/library_search.h"
+
+#include <doctest/doctest.h>
+
+namespace cctl::release::library_search_test {
+namespace {
+
+// The program needs libv.so and the release's libown.so, which needs libw.so.
+std::string missingWith(const std::string& run_path, bool is_runpath, const std::string& variable) {
+  ReleaseInfo release;
+  release.elf = {{"bin/app", "x86_64", "/ld.so", {"libv.so", "libown.so"}, "", run_path},
+                 {"lib/libown.so", "x86_64", "", {"libw.so"}, ""}};
+  release.elf[0].has_runpath = is_runpath;
+  release.files = {{"bin/app", 0555, 1, "", ""},
+                   {"lib/libown.so", 0444, 1, "", ""},
+                   {"vendor", 0, 0, "", "/opt/v"}};
+  const LibrarySearch search(release, variable);
+  std::set<std::string> found;
+  for (const std::string& name : search.factNames())
+    if (name.starts_with("path:/opt/v/lib64/lib")) found.insert(name.substr(5));
+  std::string missing;
+  for (const ElfNeeds& elf : search.withoutFound(release, found).elf)
+    for (const std::string& name : elf.needed)
+      if (name != "libown.so") missing += name + " ";
+  return missing;
+}
+
+TEST_CASE("library search: libraries inherit RPATH and LD_LIBRARY_PATH, but not RUNPATH") {
+  CHECK(missingWith("", false, "") == "libv.so libw.so ");
+  CHECK(missingWith("/opt/other", false, "/opt/v") == "libv.so libw.so ");
+  CHECK(missingWith("/opt/other:/opt/v/lib64", true, "") == "libw.so ");
+  CHECK(missingWith("/opt/v/lib64", false, "") == "");
+  CHECK(missingWith("", true, "{{release_dir}}/x:/opt/v/lib64") == "");
+}
+
+TEST_CASE("library search: the loader's tokens, links to the host, and templates") {
+  CHECK(missingWith("/opt/v/${LIB}", false, "") == "");
+  CHECK(missingWith("$ORIGIN/../vendor/lib64", false, "") == "");
+  CHECK(missingWith("$ORIGIN/../lib", false, "{{release_dir}}/x") == "libv.so libw.so ");
+  CHECK(missingWith("", false, "{{vars.oracle_home}}/lib") == "");
+}
+
+}  // namespace
+}  // namespace cctl::release::library_search_test
