@@ -207,7 +207,12 @@ void LogCapture::moveBatch(Stream& stream, const LogMover::Batch& batch) {
   const std::string_view lines = std::string_view(batch.text).substr(0, end.stamped);
   file_.append(lines, count);
   mover_.finish(stream.source);
-  keepLast(lines);
+  if (!skips_output_ || &stream != &streams_[0]) keepLast(lines);
+}
+
+void LogCapture::setSkipsOutput(bool skips) {
+  if (skips != skips_output_) drain();
+  skips_output_ = skips;
 }
 
 void LogCapture::keepLast(std::string_view stamped) {
@@ -224,6 +229,7 @@ void LogCapture::keepLast(std::string_view stamped) {
 }
 
 void LogCapture::beginRun() {
+  skips_output_ = false;
   last_lines_.clear();
   if (were_shared_ || file_.isShared()) keepOwnLines();
 }

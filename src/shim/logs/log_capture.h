@@ -7,10 +7,10 @@
 #include <string_view>
 #include <vector>
 
-#include "shim/os/event_loop.h"
 #include "shim/handover/fd_store.h"
 #include "shim/logs/log_file.h"
 #include "shim/logs/log_mover.h"
+#include "shim/os/event_loop.h"
 
 namespace cctl::shim {
 
@@ -69,6 +69,8 @@ class LogCapture {
   void endLines();
   // The last lines of this run, oldest first, each cut at 500 bytes.
   std::vector<std::string> lastLines() const { return {last_lines_.begin(), last_lines_.end()}; }
+  // While it is set, standard output goes only to the log, and not into the last lines.
+  void setSkipsOutput(bool skips);
   // Writes the lines that a supervisor before this one was moving when it died.
   void finishMove(const LogMover::Move& move);
 
@@ -96,6 +98,7 @@ class LogCapture {
   std::deque<std::string> last_lines_;
   const std::string own_lines_;
   bool were_shared_ = false;  // the log, when own_lines_ was written
+  bool skips_output_ = false;
   uint64_t writer_ = 0;
   // Outlived by callbacks that are posted to the loop.
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);

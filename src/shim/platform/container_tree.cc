@@ -50,6 +50,7 @@ class ContainerTree final : public ProcessTree {
   void clear(const act::Clear& how) override { holder_->clear(how); }
   void abandon() override { holder_->abandon(); }
   void reap() override { holder_->reap(); }
+  void setPrintsStacks(bool prints) override { holder_->setPrintsStacks(prints); }
   void flushOutput() override { holder_->flushOutput(); }
   Result<CommandStarter> planInside(Purpose purpose,
                                     const std::vector<std::string>& argv) override {

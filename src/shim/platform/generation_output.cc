@@ -63,6 +63,10 @@ std::vector<std::string> GenerationOutput::drain() {
   return capture_->lastLines();
 }
 
+void GenerationOutput::setSkipsOutput(bool skips) {
+  if (capture_) capture_->setSkipsOutput(skips);
+}
+
 void GenerationOutput::flush() {
   if (capture_) capture_->endLines();
 }

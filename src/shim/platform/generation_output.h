@@ -20,6 +20,7 @@ class GenerationOutput {
   void recordPipes(ProcessRecord& process) const;
   // Reads all that the process has written, and returns its last lines.
   std::vector<std::string> drain();
+  void setSkipsOutput(bool skips);  // see LogCapture
   void flush();
   void close();
 

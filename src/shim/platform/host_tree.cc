@@ -149,6 +149,8 @@ class HostTree final : public ProcessTree {
                 std::ranges::any_of(sessionMembers(main_.pid, main_.start_ticks), isDumpingCore)};
   }
 
+  void setPrintsStacks(bool prints) override { output_.setSkipsOutput(prints); }
+
   Jvms jvms() const override {
     return aliveProcess(main_.pid, main_.start_ticks) ? Jvms::of(main_.pid) : Jvms();
   }
@@ -211,8 +213,8 @@ class HostTree final : public ProcessTree {
       if (one.generation != spec_.generation && one.process)
         for (const int pid : sessionMembers(one.process->pid, one.process->start_ticks))
           others.push_back(pid);
-    // A TCP connection succeeds before anybody accepts it, but an HTTP request does not.
-    if (others.empty() && probe.kind == protocol::ProbeKind::kHttp) return Taker::kService;
+    // A TCP connection succeeds before anybody accepts it, but a request does not.
+    if (others.empty() && probe.kind != protocol::ProbeKind::kTcp) return Taker::kService;
     const auto pid = acceptorOf(client_address, client_port, spec_.ports.at(probe.port), others);
     if (!pid) return Taker::kNobodyYet;
     return *pid == 0 ? Taker::kService : Taker::kAnother;

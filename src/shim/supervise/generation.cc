@@ -3,6 +3,7 @@
 #include "shim/decide/reports.h"
 
 #include <algorithm>
+#include <csignal>
 
 namespace cctl::shim {
 namespace {
@@ -186,10 +187,14 @@ void Generation::perform(LifecycleAction& action) {
       [&](act::Diagnose&) { post(health_.diagnose()); },
       [&](act::FollowMain& main) { followMain(main.pid); },
       [&](act::Signal& signal) {
+        if (signal.number != SIGCONT) tree_->setPrintsStacks(false);
         if (!signal.main_only) return tree_->signalAll(signal.number);
         tree_->signalMain(signal.number);
       },
-      [&](act::RequestStacks&) { tree_->jvms().requestStacks(); },
+      [&](act::RequestStacks&) {
+        tree_->setPrintsStacks(true);
+        tree_->jvms().requestStacks();
+      },
       [&](act::Clear& how) { tree_->clear(how); },
       [&](act::Abandon&) { tree_->abandon(); },
       [&](act::Reap&) {

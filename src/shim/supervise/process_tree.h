@@ -43,6 +43,8 @@ class ProcessTree {
   // A container leaves no cores, so it has the default.
   virtual SignalState signalState() const { return {}; }
   virtual Jvms jvms() const { return {}; }
+  // While a thread dump is printed, standard output stays out of the exit's last lines.
+  virtual void setPrintsStacks(bool /*prints*/) {}
   // See the actions of the same names.
   virtual void clear(const act::Clear& how) = 0;
   virtual void abandon() = 0;

@@ -1,18 +1,27 @@
 """SIGQUIT and real JVMs: before a restart for `health.live`, and from `signal QUIT`."""
 
+import re
+import shlex
 import shutil
 import subprocess
 import unittest
 from pathlib import Path
 
 import images
-from harness import SharedCluster, wait_for
+from harness import TOP, SharedCluster, wait_for
 from image_case import ImageTest
 
 JAVA = "java -Xmx16m -XX:TieredStopAtLevel=1 -XX:+UseSerialGC"
 SOURCE = """public class Stuck {
     static void waitForever() throws Exception { new java.io.File("up").createNewFile(); Thread.sleep(9999999); }
-    public static void main(String[] args) throws Exception { waitForever(); }
+    static void descend(int depth) {
+        if (depth > 0) descend(depth - 1);
+        while (true) java.util.concurrent.locks.LockSupport.park();
+    }
+    public static void main(String[] args) throws Exception {
+        for (int i = Integer.getInteger("threads", 0); i > 0; i--) new Thread(() -> descend(60), "worker").start();
+        waitForever();
+    }
 }"""
 
 
@@ -57,9 +66,21 @@ class ThreadDumpTest(SharedCluster):
         return self.c.run("events", service).stdout
 
     def test_a_hung_jvm_leaves_its_stacks(self) -> None:
-        self.deploy("direct", f"exec {JAVA} Stuck")
+        self.deploy("direct", f"echo the pool is exhausted; exec {JAVA} Stuck")
         self.assertIn("sent SIGQUIT", self.hang("direct"))
         self.assertIn("Stuck.waitForever", self.log("direct"))
+        ended, = (one["exit"] for one in self.c.events() if one.get("service") == "direct" and one["kind"] == "exit")
+        self.assertIn("the pool is exhausted", ended["last_lines"])
+
+    def test_the_manuals_command_shows_a_whole_dump_of_200_threads(self) -> None:
+        self.deploy("busy", f"exec {JAVA} -Dthreads=200 Stuck")
+        recipe = Path(TOP, "docs/recipes/java.md").read_text()
+        signal, logs = (shlex.split(line.replace("orders", "busy"), comments=True)
+                        for line in re.findall(r"^\$ clusterctl ((?:signal QUIT|logs) orders/0.*)", recipe, re.M)[:2])
+        self.c.run(*signal)
+        dump = wait_for(lambda: "JNI global refs" in (text := self.c.run(*logs).stdout) and text, what="the dump's end")
+        self.assertIn("Full thread dump", dump)
+        self.assertEqual(dump.count('"worker"'), 200)
 
     def test_the_signal_reaches_a_jvm_behind_a_script(self) -> None:
         self.deploy("wrapped", f"trap 'echo the script got it' QUIT; {JAVA} Stuck; exit")
