@@ -28,6 +28,23 @@ std::string withoutDashes(std::string_view id) {
   return text;
 }
 
+// Microseconds, but some versions of systemd append six more zeros, and older ones may have only
+// seconds. The leading digits are the same in each.
+std::optional<WallTime> timeInCoreName(std::string_view stamp) {
+  constexpr size_t kDigitsOfMillis = 13;
+  std::string digits(stamp);
+  digits.resize(kDigitsOfMillis, '0');
+  const std::optional<uint64_t> millis = numberInCoreName(digits);
+  if (!millis || stamp.size() < kDigitsOfMillis - 3) return std::nullopt;
+  return WallTime(Millis(static_cast<int64_t>(*millis)));
+}
+
+bool isBootIdInCoreName(std::string_view field) {
+  constexpr size_t kDigitsOfId = 32;
+  const std::string id = withoutDashes(field);
+  return id.size() == kDigitsOfId && id.find_first_not_of("0123456789abcdef") == std::string::npos;
+}
+
 }  // namespace
 
 std::optional<Collector> collectorOfPattern(std::string_view pattern) {
@@ -42,35 +59,37 @@ const char* collectorName(Collector collector) {
   return collector == Collector::kSystemd ? "systemd-coredump" : "apport";
 }
 
-// systemd-coredump: core.COMM.UID.BOOT.PID.MICROSECONDS[.SUFFIX]
+// systemd-coredump: core.COMM.UID.BOOT.PID.TIME[.SUFFIX]
 // apport:           core.EXE.UID.BOOT.PID.START_TICKS
-// The program chooses COMM, so the fields are counted from the end.
+// The program chooses COMM, so the fields are counted from the last boot ID.
 std::optional<StoredCore> matchStoredCore(Collector collector, std::string_view name,
                                           WallTime written, const WantedCore& wanted) {
-  std::vector<std::string_view> fields = splitAt(name, ".");
-  StoredCore core{.at = written};
-  if (collector == Collector::kSystemd && !numberInCoreName(fields.back())) {
-    core.compression = fields.back();
-    fields.pop_back();
-  }
-  if (fields.size() < 6 || fields.front() != "core") return std::nullopt;
-  const auto uid = numberInCoreName(fields.end()[-4]);
-  const bool is_of_this_boot = withoutDashes(fields.end()[-3]) == withoutDashes(wanted.boot);
-  const auto pid = numberInCoreName(fields.end()[-2]);
-  const auto stamp = numberInCoreName(fields.back());
-  if (!uid || !stamp || pid != static_cast<uint64_t>(wanted.pid) ||
+  const std::vector<std::string_view> fields = splitAt(name, ".");
+  size_t boot = fields.size();
+  while (boot > 0 && !isBootIdInCoreName(fields[--boot])) continue;
+  if (boot < 3 || boot + 1 == fields.size() || fields.front() != "core") return std::nullopt;
+  const auto uid = numberInCoreName(fields[boot - 1]);
+  const bool is_of_this_boot = withoutDashes(fields[boot]) == withoutDashes(wanted.boot);
+  if (!uid || numberInCoreName(fields[boot + 1]) != static_cast<uint64_t>(wanted.pid) ||
       (wanted.uid != 0 && *uid != wanted.uid) || is_of_this_boot != wanted.is_of_this_boot)
     return std::nullopt;
-  if (collector == Collector::kSystemd)
-    core.at = WallTime(Millis(static_cast<int64_t>(*stamp / 1000)));
-  else if (wanted.start_ticks != 0 && *stamp != wanted.start_ticks)
+  const std::string_view stamp = boot + 2 < fields.size() ? fields[boot + 2] : "";
+  StoredCore core{.at = written};
+  if (collector == Collector::kSystemd) {
+    core.at = timeInCoreName(stamp).value_or(written);
+    if (fields.back().find_first_not_of("0123456789") != std::string_view::npos)
+      core.compression = fields.back();
+  } else if (const auto ticks = numberInCoreName(stamp);
+             !ticks || boot + 3 != fields.size() ||
+             (wanted.start_ticks != 0 && *ticks != wanted.start_ticks)) {
     return std::nullopt;
+  }
   if (!isInLifetime(core.at, wanted.started, wanted.ended)) return std::nullopt;
   return core;
 }
 
 std::optional<StoredCore> findStoredCore(const WantedCore& wanted) {
-  const std::string pid = fmt::format(".{}.", wanted.pid);
+  const std::string pid = fmt::format(".{}", wanted.pid);
   for (const auto& [collector, dir] : kCollectorStores)
     for (const std::string& name : listDir(dir).value_or(std::vector<std::string>())) {
       const std::string path = paths::join(dir, name);

@@ -92,6 +92,11 @@ class CollectedCores(SharedCluster):
         self.store(crash.systemd_name(".lz4"), b"LZ4" + crash.core)
         self.assert_fetched("other", crash)
 
+    def test_the_longer_time_of_ubuntu_20_04(self) -> None:
+        crash = self.crash("focal", SYSTEMD)
+        self.store(crash.systemd_name("", micros=crash.micros * 10**6), crash.core)
+        self.assert_fetched("focal", crash)
+
     def test_apport(self) -> None:
         crash = self.crash("plain", "|/usr/share/apport/apport -p%p -- %E")
         for ticks, content in (crash.ticks - 1, crash.core[:4096]), (crash.ticks, crash.core):
