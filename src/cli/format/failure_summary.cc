@@ -5,6 +5,7 @@
 
 #include "base/text.h"
 #include "cli/format/report.h"
+#include "model/core/escape_sequences.h"
 #include "model/core/node_set.h"
 
 namespace cctl::cli {
@@ -19,9 +20,11 @@ ops::InstanceFailure shortenedFailure(ops::InstanceFailure failure) {
   std::vector<std::string>& lines = failure.exit->last_lines;
   const ptrdiff_t omitted = std::max<ptrdiff_t>(0, std::ssize(lines) - kOutputLinesShown);
   lines.erase(lines.begin(), lines.begin() + omitted);
-  for (std::string& line : lines)
+  for (std::string& line : lines) {
+    line = withoutEscapeSequences(line);
     if (const std::string start = fmt::format("{:.{}}", line, kLongestLineShown); start != line)
       line = start + " …";
+  }
   if (omitted > 0) lines.insert(lines.begin(), "…");
   return failure;
 }

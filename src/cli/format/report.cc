@@ -5,6 +5,7 @@
 #include <nlohmann/json.hpp>
 
 #include "cli/exit_codes.h"
+#include "model/core/escape_sequences.h"
 #include "model/core/node_set.h"
 #include "model/core/signals.h"
 #include "ops/core/host_errors.h"
@@ -31,7 +32,8 @@ std::string failureText(const ops::InstanceFailure& failure) {
   text += fmt::format("  ended with {} after {}\n", exitText(exit), humanDuration(exit.uptime));
   if (failure.exit->last_lines.empty()) return text + "  it wrote nothing\n";
   text += "  last output:\n";
-  for (const std::string& line : failure.exit->last_lines) text += "    " + printable(line) + "\n";
+  for (const std::string& line : failure.exit->last_lines)
+    text += "    " + printable(withoutEscapeSequences(line)) + "\n";
   return text;
 }
 

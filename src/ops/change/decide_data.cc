@@ -85,6 +85,13 @@ void storageEditsKeepFiles(Check& c) {
         fmt::format("sharing {} of {} would hide the release's {}", path, c.wanted.service, file),
         "share a directory without such files, leave them out of the release, or first copy them "
         "to that path of each instance's data directory");
+  for (const DroppedStorage& one : edits.dropped)
+    c.warn(one.id.text(),
+           fmt::format(
+               "without {}, {} its files, such as {}; they stay in {}, and undoing the edit "
+               "{}",
+               one.edit, one.is_hidden ? "it no longer sees" : "no move takes along", one.files,
+               one.directory, one.is_hidden ? "brings them back" : "protects them again"));
 }
 
 void dataKeepsItsService(Check& c) {

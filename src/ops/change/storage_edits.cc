@@ -111,6 +111,43 @@ std::string findMissedFiles(Operation& operation, FileSurvey& survey, const Want
   return survey.nameFiles(others, lastingPathsOf(wanted.manifest()));
 }
 
+// The paths of the data directory that the program no longer sees, with the key that named each.
+std::map<std::string, std::string> pathsHiddenByEdit(const Manifest& deployed,
+                                                     const Manifest& manifest) {
+  std::map<std::string, std::string> edits;
+  const auto is_kept = [&](const std::string& path) {
+    return manifest.container
+               ? manifest.container->volumes.contains(path)
+               : !deployed.container && std::ranges::count(manifest.shared, path) > 0;
+  };
+  for (const std::string& path : lastingPathsOf(deployed))
+    if (path != "." && !is_kept(path))
+      edits[path] = (deployed.container ? "the volume " : "the `shared` path ") + path;
+  return edits;
+}
+
+// It only leads to a warning, so a host that cannot be inspected is skipped.
+std::vector<DroppedStorage> findDroppedStorage(Operation& operation, const Planned& planned,
+                                               const Manifest& deployed) {
+  const Manifest& manifest = planned.intent.manifest();
+  if (deployed.isGuest() || manifest.isGuest()) return {};
+  std::map<std::string, std::string> edits = pathsHiddenByEdit(deployed, manifest);
+  if (edits.empty() && deployed.stateful && !manifest.stateful) edits["."] = "`stateful`";
+  FileSurvey survey(operation);
+  std::vector<DroppedStorage> found;
+  for (const auto& [path, edit] : edits)
+    for (const Placed& one : planned.intent.reachable()) {
+      const std::string files = survey.nameFiles({one}, {path});
+      const Result<HostConnection*> host = operation.fleet.await(one.host);
+      if (files.empty() || !host) continue;
+      const std::string data =
+          paths::dataDir((*host)->root, one.instance.service.str(), one.instance.index);
+      found.push_back(
+          {one.instance, edit, files, path == "." ? data : paths::join(data, path), path != "."});
+    }
+  return found;
+}
+
 }  // namespace
 
 StorageEdits observeStorageEdits(Operation& operation, FileSurvey& survey,
@@ -128,12 +165,15 @@ StorageEdits observeStorageEdits(Operation& operation, FileSurvey& survey,
     edits.missed_files = findMissedFiles(operation, survey, wanted);
     return edits;
   }
-  if (edits.hidden.empty() && dataVariablesOf(manifest).empty()) return {};
+  const bool has_data =
+      std::ranges::any_of(planned.snapshot.generations(), &ObservedInstance::has_data);
+  if (edits.hidden.empty() && dataVariablesOf(manifest).empty() && !has_data) return {};
   const std::optional<Spec> deployed =
       fetchSpecIfEdited(operation, manifest.service, Version(desired.version), desired.spec_digest)
           .value_or(std::nullopt);
   if (!deployed) return {};
   edits.empty_paths = findEmptyDataPaths(operation, survey, planned, deployed->manifest);
+  edits.dropped = findDroppedStorage(operation, planned, deployed->manifest);
   for (const std::string& path : deployed->manifest.shared) edits.hidden.erase(path);
   for (auto& [path, files] : edits.hidden)
     files = nameUncopiedFiles(operation, survey, planned.intent.reachable(),

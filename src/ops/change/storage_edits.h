@@ -15,9 +15,19 @@ struct EmptyDataPath {
   std::string path{};
 };
 
+// Files that stay in the data directory, although the manifest no longer keeps them.
+struct DroppedStorage {
+  InstanceId id{};
+  std::string edit{};   // such as "the volume uploads"
+  std::string files{};  // such as "uploads/1.png on host1"
+  std::string directory{};
+  bool is_hidden = true;  // false: the program still sees them
+};
+
 struct StorageEdits {
   std::vector<EmptyDataPath> empty_paths{};
   std::map<std::string, std::string> hidden{};  // a file of the release, by the new `shared` path
+  std::vector<DroppedStorage> dropped{};
   std::string missed_files{};  // of other processes, in the storage that a new one inherits
 };
 

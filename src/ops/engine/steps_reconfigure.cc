@@ -1,6 +1,7 @@
 // The step that gives instances the new endpoints of their dependencies.
 #include <csignal>
 
+#include "model/core/escape_sequences.h"
 #include "ops/engine/steps.h"
 #include "ops/plan/dependent_plan.h"
 #include "ops/rendering/renderings.h"
@@ -80,7 +81,7 @@ Result<void> follow(const Execution& run, const ReconfigureStep& step, const Old
   if (reply.state != InstanceState::kReady)
     return fail(Code::kFailed, "{}: not ready after its restart: {}{}", one.id, reply.problem,
                 reply.exit && !reply.exit->last_lines.empty()
-                    ? "; it said: " + reply.exit->last_lines.back()
+                    ? "; it said: " + withoutEscapeSequences(reply.exit->last_lines.back())
                     : "");
   run.operation.events.step(one.id.text(), fmt::format("restarted with the {}", which));
   return reloads || run.manifest().upgrade.observe == Millis(0) ? Result<void>()

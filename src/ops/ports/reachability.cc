@@ -42,10 +42,25 @@ bool mayReach(Operation& operation, const HostName& proxy, const Endpoint& endpo
   return false;
 }
 
+// The count of restarts shows an exit also if the next process already counts as ready.
+bool hasExited(Operation& operation, const Endpoint& endpoint) {
+  const auto report =
+      reportOf(operation.fleet, endpoint.host, endpoint.instance.service.str(), operation.cancel);
+  if (!report) return false;
+  const std::map<std::string, int> ports(endpoint.ports.begin(), endpoint.ports.end());
+  const protocol::InstanceStatus* newest = nullptr;
+  for (const protocol::InstanceStatus& one : report->instances)
+    if (one.index == endpoint.instance.index && one.ports == ports) newest = &one;
+  return newest != nullptr &&
+         (newest->state != protocol::InstanceState::kReady || newest->restarts > 0);
+}
+
 std::string explainSilentPort(Operation& operation, const Manifest& manifest,
                               const Endpoint& endpoint, const std::string& port) {
   const PortHints hints = PortWatch(operation, manifest, endpoint).observe();
   if (hints.contains(port)) return hints.at(port);
+  if (hasExited(operation, endpoint))
+    return fmt::format("its process has exited; see 'clusterctl logs {}'", endpoint.instance);
   const Result<HostConnection*> host = operation.fleet.await(endpoint.host);
   return adviseOnSilentPort(endpoint.address,
                             host ? (*host)->hello.addresses : std::vector<std::string>());
