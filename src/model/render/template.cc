@@ -75,6 +75,11 @@ Lookup lookUp(const std::string& name, const ValueStack& stack) {
   return result;
 }
 
+// One template can then serve processes with different links.
+bool isOnAbsentLink(const Tag& tag, const Lookup& lookup) {
+  return lookup.value == nullptr && lookup.part <= 1 && isSectionOnLink(tag);
+}
+
 void reportUnknown(const Tag& tag, const Lookup& lookup, Problems& problems) {
   const std::vector<std::string> parts = splitName(tag.name);
   std::string before;
@@ -136,6 +141,7 @@ class Context final : public mustache::basic_context<std::string> {
     std::from_chars(name.data() + 1, name.data() + name.size(), index);
     const Tag& tag = tags_.at(index);
     const Lookup lookup = lookUp(tag.name, stack_);
+    if (isOnAbsentLink(tag, lookup)) return &false_;
     if (lookup.value == nullptr) {
       reportUnknown(tag, lookup, problems_);
       if (++reports_ >= kMaxReports) throw TooLong{};
@@ -334,7 +340,8 @@ void checkTemplate(std::string_view text, const Location& where, const TemplateC
       continue;
     }
     const Lookup lookup = lookUp(tag.name, stack);
-    if (lookup.value == nullptr && !lookup.open_ended) reportUnknown(tag, lookup, problems);
+    if (lookup.value == nullptr && !lookup.open_ended && !isOnAbsentLink(tag, lookup))
+      reportUnknown(tag, lookup, problems);
     if (tag.kind == TagKind::kVariable) {
       if (lookup.value != nullptr) checkPrintable(tag, *lookup.value, problems);
       continue;

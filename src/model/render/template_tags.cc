@@ -185,6 +185,11 @@ std::vector<std::string> splitName(std::string_view name) {
   return parts;
 }
 
+bool isSectionOnLink(const Tag& tag) {
+  return (tag.kind == TagKind::kSection || tag.kind == TagKind::kInverted) &&
+         (tag.name == "connect" || tag.name.starts_with("connect."));
+}
+
 bool usesFilter(std::string_view text, TagFilter filter) {
   Problems syntax;
   return std::ranges::count(scanTags(text, {}, syntax), filter, &Tag::filter) > 0;

@@ -21,7 +21,7 @@ struct Tag {
   Location where;
   size_t begin = 0;  // offsets of the tag in the text
   size_t end = 0;
-  size_t partner = 0;        // index of the closing tag, and the inverse; of others: itself
+  size_t partner = 0;  // index of the closing tag, and the inverse; of others: itself
   TagFilter filter = TagFilter::kNone;
 };
 
@@ -31,6 +31,10 @@ struct Tag {
 std::vector<Tag> scanTags(std::string_view text, const Location& where, Problems& problems);
 
 bool usesFilter(std::string_view text, TagFilter filter);
+
+// Whether it opens a section on `connect`, on a link or on a link's value. Such a section is false
+// for a service that lacks the link.
+bool isSectionOnLink(const Tag& tag);
 
 // "a.b-c.d" → a, b-c, d; "." → nothing.
 std::vector<std::string> splitName(std::string_view name);
