@@ -43,10 +43,17 @@ constexpr auto kFeatures = std::to_array<Feature>({
     {kConnectFeature, [](const auto& spec) { return !spec.links.empty(); }},
     {kLocalLinkFeature,
      [](const auto& spec) { return std::ranges::any_of(spec.links, &Link::to_loopback); }},
+    {kChosenPortFeature,
+     [](const auto& spec) { return std::ranges::any_of(spec.links, &Link::hasChosenPort); }},
     {kStoppedLinkFeature,
      [](const auto& spec) { return std::ranges::any_of(spec.links, &Link::fails_if_stopped); }},
     {kGuestFeature, [](const auto& spec) { return !spec.data_of.empty(); }},
     {kDrainFeature},
+    {"health.grpc",
+     [](const auto& spec) {
+       return spec.ready.kind == ProbeKind::kGrpc ||
+              (spec.live && spec.live->probe.kind == ProbeKind::kGrpc);
+     }},
     {"health.ready.interval", [](const auto& spec) { return spec.ready.interval.has_value(); }},
     {"hooks.pre_start", [](const auto& spec) { return spec.pre_start.has_value(); },
      [](const auto& request) { return request.pre_start.has_value(); }},

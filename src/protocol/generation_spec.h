@@ -18,11 +18,11 @@
 namespace cctl::protocol {
 
 // kNotify: the service says so itself, by sd_notify(3).
-enum class ProbeKind { kNone, kTcp, kHttp, kExec, kNotify };
+enum class ProbeKind { kNone, kTcp, kHttp, kExec, kNotify, kGrpc };
 struct Probe {
   ProbeKind kind = ProbeKind::kNone;
-  std::string port;                  // name, for tcp and http
-  std::string path;                  // for http
+  std::string port;                  // name, for tcp, http and grpc
+  std::string path;                  // for http; for grpc, the service to ask about
   std::vector<std::string> argv;     // for exec
   std::string host{};                // for http: the Host header; empty: the default
   std::vector<int> statuses{};       // for http: the accepted statuses; empty: the default

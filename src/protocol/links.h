@@ -22,7 +22,11 @@ struct Link {
   bool waits_once = false;   // `wait` counts for each outage; only the shim sets it
   bool fails_if_stopped = false;  // see LinksStoppedRequest
   bool follows_primary = false;   // it is never balanced
+  // Not 0 if the manifest has chosen `local_port`. An edited link keeps that port, and the shim
+  // gives it a higher number. Of the generations that have the port, the highest number wins.
+  int port_claim = 0;
 
+  bool hasChosenPort() const { return port_claim != 0; }
   int programPort() const { return inside_port != 0 ? inside_port : local_port; }
   bool operator==(const Link&) const = default;
 };
@@ -44,11 +48,13 @@ struct LinkStatus {
 // Listed in HelloReply::features by a shim that serves these requests and GenerationSpec::links.
 constexpr char kConnectFeature[] = "connect";
 constexpr char kLocalLinkFeature[] = "connect to a local port";
+constexpr char kChosenPortFeature[] = "connect.local_port";
 constexpr char kStoppedLinkFeature[] = "connect.wait_if_stopped";
 constexpr char kPrimaryFeature[] = "primary";
 
-// Gives each link its loopback port: the one that it already has on this host, or else a free one
-// of the pool, which is held for a minute. A link forwards once a generation or a run has it.
+// Gives each link its loopback port: the chosen one, the one that it already has on this host, or
+// else a free one of the pool. It is held for a minute. A link forwards once a generation or a run
+// has it.
 struct LinksReserveRequest {
   std::vector<Link> links;
   int pool_low = 0;

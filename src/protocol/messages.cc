@@ -22,10 +22,12 @@ template <typename E>
 using EnumName = std::pair<E, std::string_view>;
 
 static auto enumNames(ProbeKind) {
-  return std::array{
-      EnumName<ProbeKind>{ProbeKind::kNone, "none"}, EnumName<ProbeKind>{ProbeKind::kTcp, "tcp"},
-      EnumName<ProbeKind>{ProbeKind::kHttp, "http"}, EnumName<ProbeKind>{ProbeKind::kExec, "exec"},
-      EnumName<ProbeKind>{ProbeKind::kNotify, "notify"}};
+  return std::array{EnumName<ProbeKind>{ProbeKind::kNone, "none"},
+                    EnumName<ProbeKind>{ProbeKind::kTcp, "tcp"},
+                    EnumName<ProbeKind>{ProbeKind::kHttp, "http"},
+                    EnumName<ProbeKind>{ProbeKind::kExec, "exec"},
+                    EnumName<ProbeKind>{ProbeKind::kNotify, "notify"},
+                    EnumName<ProbeKind>{ProbeKind::kGrpc, "grpc"}};
 }
 
 static auto enumNames(RestartWhen) {
@@ -172,7 +174,7 @@ CCTL_FIELDS(ConfigFile) { v("path", m.path), v("mode", m.mode), v("content", m.c
 CCTL_FIELDS(Link) {
   v("service", m.service), v("name", m.name), v("target", m.target), v("port", m.port);
   v.maybe("instance", m.instance), v("wait", m.wait), v.maybe("local_port", m.local_port);
-  v.maybe("inside_port", m.inside_port);
+  v.maybe("inside_port", m.inside_port), v.maybe("port_claim", m.port_claim);
   v.maybe("to_loopback", m.to_loopback), v.maybe("waits_once", m.waits_once);
   v.maybe("fails_if_stopped", m.fails_if_stopped), v.maybe("follows_primary", m.follows_primary);
 }

@@ -42,6 +42,7 @@
 #include "shim/platform/host_platform.h"
 #include "shim/releases/generation_files.h"
 #include "shim/supervise/cores.h"
+#include "shim/supervise/grpc_health.h"
 #include "shim/supervise/http_response.h"
 #include "shim/supervise/notify_socket.h"
 
@@ -625,6 +626,26 @@ Target httpResponse() {
           }};
 }
 
+Target grpcHealth() {
+  using namespace std::string_literals;
+  const std::string settings = "\0\0\0\4\0\0\0\0\0"s;
+  const std::string headers = "\0\0\1\1\4\0\0\0\1\x88"s;
+  const std::string serving = "\0\0\7\0\0\0\0\0\1\0\0\0\0\2\x08\1"s;
+  const std::string trailers = "\0\0\x0f\1\5\0\0\0\1\x40\x0bgrpc-status\x01\x30"s;
+  const std::string compressed =
+      "\0\0\x0e\1\x0d\0\0\0\1\1\x40\x88\x9a\xca\xc8\xb2\x12\x34\xda\x8f\x01\x35\0"s;
+  return {{settings + headers + serving + trailers, settings + compressed, settings + grpcGoAway(),
+           "HTTP/1.1 400 Bad Request\r\n\r\n"},
+          [](const std::string& input, Mutator&) {
+            const GrpcHealthAnswer answer = parseGrpcHealthAnswer(input);
+            require(answer.is_complete != answer.text.empty(), "a complete answer has a text");
+            require(answer.is_serving == (answer.text == "SERVING"), "only SERVING passes");
+            const GrpcHealthAnswer early = parseGrpcHealthAnswer(input.substr(0, input.size() / 2));
+            require(!early.is_complete || early.is_serving == answer.is_serving,
+                    "further bytes change no verdict");
+          }};
+}
+
 Target identity() {
   auto dir = std::make_shared<TempDir>();
   makeTree(dir->path());
@@ -875,6 +896,7 @@ const fuzz::Targets& targets() {
                                     {"release", release},
                                     {"file-list", fileList},
                                     {"http-response", httpResponse},
+                                    {"grpc-health", grpcHealth},
                                     {"identity", identity},
                                     {"notification", notification},
                                     {"views", views},

@@ -62,6 +62,7 @@ struct ServiceLink {
   bool ordered = true;            // its target counts as listed in `depends_on`
   bool waits_if_stopped = true;   // also after an operator has stopped its target
   Location where{};
+  std::optional<uint16_t> local_port{};  // at which the program reaches it; nullopt: any
 };
 
 struct ConfigFile {
@@ -81,12 +82,17 @@ struct HttpProbe {
   std::string host{};           // the Host header; empty: the shim's default
   std::vector<int> statuses{};  // accepted statuses, sorted; empty: the shim's default
 };
+// Calls grpc.health.v1.Health/Check, without TLS.
+struct GrpcProbe {
+  std::string port;
+  std::string service{};  // empty: the server as a whole
+};
 struct ExecProbe {
   std::vector<TemplateText> argv;
 };
 struct NotifyProbe {};  // the service says so itself (sd_notify(3))
 struct NoProbe {};      // ready once it has run for a moment
-using Probe = std::variant<NoProbe, TcpProbe, HttpProbe, ExecProbe, NotifyProbe>;
+using Probe = std::variant<NoProbe, TcpProbe, HttpProbe, ExecProbe, NotifyProbe, GrpcProbe>;
 
 // Asked for as long as it runs; `failures` failed attempts in a row and it is restarted. With a
 // NotifyProbe: WATCHDOG=1 must come within interval × failures.
@@ -319,6 +325,10 @@ struct Manifest {
   // A job whose program is its pre_deploy hook.
   bool isTask() const;
   bool hasPrivateNetwork() const { return container && !container->host_network; }
+  // The port of the host that the link takes by the manifest's choice.
+  std::optional<uint16_t> hostPortOf(const ServiceLink& link) const {
+    return hasPrivateNetwork() ? std::nullopt : link.local_port;
+  }
   bool hasAutoAccount() const { return !container && user == kAutoUser; }
   // The account that its hosts must already have; empty if it needs none.
   std::string hostUser() const { return container || hasAutoAccount() ? "" : user; }

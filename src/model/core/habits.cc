@@ -7,6 +7,10 @@
 namespace cctl {
 namespace {
 
+constexpr char kHttpsProbeHint[] =
+    "the shim's probes have no TLS; write like `exec: [curl, -fsSk, --noproxy, \"*\", "
+    "\"https://127.0.0.1:{{port.main}}/healthz\"]`";
+
 constexpr Habit kHabits[] = {
     {"clusterctl",
      "ps ls list get services containers pods details info list-units is-active is-failed health",
@@ -129,6 +133,8 @@ constexpr Habit kHabits[] = {
     {"service", "logging", "write like `logs: {max_size: 16M, keep: 3}`"},
     {"service", "cap_add", "write like `capabilities: [net_bind_service]`"},
     {"service", "initContainers ExecStartPre", "write like `hooks: {pre_start: [bin/prepare]}`"},
+    {"service:health.ready", "https", kHttpsProbeHint},
+    {"service:health.live", "https", kHttpsProbeHint},
     {"service:place", "replicas instances", "write like `per_host: 3`"},
     {"service:build", "args target secrets",
      "write like `options: [--build-arg=NAME=VALUE, --target=web]`"},

@@ -11,7 +11,7 @@
 namespace cctl {
 namespace {
 
-// SERVICE, or {service, port, instance, wait, wait_if_stopped, ordered, aliases}.
+// SERVICE, or {service, port, instance, wait, wait_if_stopped, ordered, local_port, aliases}.
 std::optional<ServiceLink> readServiceLink(const Node::Member& member, Problems& problems) {
   const std::string what = "connect." + member.key;
   ServiceLink link{member.key, {}};
@@ -33,6 +33,9 @@ std::optional<ServiceLink> readServiceLink(const Node::Member& member, Problems&
       link.waits_if_stopped = readTruth(*waits, what + ".wait_if_stopped", problems).value_or(true);
     if (const Node* ordered = map.find("ordered"))
       link.ordered = readTruth(*ordered, what + ".ordered", problems).value_or(true);
+    if (const Node* port = map.find("local_port"))
+      if (const auto number = readInteger(*port, what + ".local_port", 1, 65535, problems))
+        link.local_port = static_cast<uint16_t>(*number);
     map.find("aliases");  // see readContainer()
     map.finish();
   }
@@ -62,6 +65,27 @@ void checkTargetPort(const ServiceLink& link, const Manifest& target, Problems& 
   if (port == nullptr || port->udp)
     reportLink(link, fmt::format("{} has no TCP port \"{}\"", link.target, printable(link.port)),
                spellingHint(link.port, tcp, "it has " + known), problems);
+}
+
+void checkChosenPort(const Inventory& inventory, const Manifest& client, const ServiceLink& link,
+                     Problems& problems) {
+  if (!link.local_port) return;
+  const auto report = [&](const std::string& text) {
+    reportLink(link, fmt::format("local_port {} {}", *link.local_port, text), "choose another",
+               problems);
+  };
+  for (const ServiceLink& other : client.links)
+    if (other.name < link.name && other.local_port == link.local_port)
+      report("is also that of connect." + other.name);
+  for (const Port& port : client.ports)
+    if (!port.udp && (client.hasPrivateNetwork()
+                          ? client.container->inside_ports.contains(port.name) &&
+                                client.container->inside_ports.at(port.name) == *link.local_port
+                          : port.fixed == link.local_port))
+      report("is also the service's own port " + port.name);
+  if (!client.hasPrivateNetwork() && inventory.ports.contains(*link.local_port))
+    report(fmt::format("lies in the pool for auto ports, {}-{}", inventory.ports.first,
+                       inventory.ports.last));
 }
 
 // No move and no failover may be able to separate the two.
@@ -105,6 +129,7 @@ std::vector<ServiceLink> readLinks(const Node& node, Problems& problems) {
 void checkLinkTargets(const Inventory& inventory, const Manifest& manifest, bool services_read,
                       Problems& problems, Problems& warnings) {
   for (const ServiceLink& link : manifest.links) {
+    checkChosenPort(inventory, manifest, link, problems);
     const Manifest* target = inventory.findService(link.target);
     if (target == nullptr && !services_read) continue;
     if (target == nullptr) {

@@ -2,6 +2,7 @@
 #include <charconv>
 #include <set>
 
+#include "model/core/habits.h"
 #include "model/core/signals.h"
 #include "model/parse/check_replica_set.h"
 #include "model/parse/merge.h"
@@ -158,6 +159,21 @@ Result<HttpProbe> parseHttpProbe(std::string_view text) {
                 "\"{}\" is not a port's name and a path; write like \"admin:/healthz\"",
                 printable(text));
   return HttpProbe{std::string(text.substr(0, colon)), std::string(text.substr(colon + 1))};
+}
+
+// "main", or "main:/shop.Orders"
+Result<GrpcProbe> parseGrpcProbe(std::string_view text) {
+  constexpr size_t kLongestService = 255;
+  const size_t colon = text.find(':');
+  if (colon == std::string_view::npos) return GrpcProbe{std::string(text)};
+  const std::string_view service = text.substr(std::min(colon + 2, text.size()));
+  if (colon == 0 || text.substr(colon + 1, 1) != "/" || service.starts_with('/') ||
+      service.size() > kLongestService || text.find_first_of(" \t\r\n") != std::string_view::npos)
+    return fail(Code::kBadInput,
+                "\"{}\" is not a port's name with an optional service; write like main or "
+                "\"main:/shop.Orders\"",
+                printable(text));
+  return GrpcProbe{std::string(text.substr(0, colon)), std::string(service)};
 }
 
 // "2", "0.5", "1.25" → thousandths. The kernel shares processors out in steps of a hundredth.
@@ -586,7 +602,7 @@ class ManifestReader {
           readDuration(*interval, "health.ready.interval", Millis(50), kDay, problems_);
       if (std::holds_alternative<NotifyProbe>(manifest_.health.ready))
         problems_.add(interval->where(), "health.ready.interval does not apply to a notify probe",
-                      "remove it, or check readiness with tcp, http or exec");
+                      "remove it, or check readiness with tcp, http, grpc or exec");
     }
     ready.finish();
   }
@@ -603,9 +619,10 @@ class ManifestReader {
       live.timeout = readDuration(*timeout, "health.live.timeout", Millis(10), hours(1), problems_)
                          .value_or(live.timeout);
       if (std::holds_alternative<NotifyProbe>(live.probe))
-        problems_.add(timeout->where(),
-                      "health.live.timeout goes with tcp, http and exec; nobody is asked here",
-                      "remove it: WATCHDOG=1 is due within interval × failures");
+        problems_.add(
+            timeout->where(),
+            "health.live.timeout goes with tcp, http, grpc and exec; nobody is asked here",
+            "remove it: WATCHDOG=1 is due within interval × failures");
     }
     if (const Node* failures = map.find("failures"))
       live.failures = static_cast<int>(
@@ -631,7 +648,16 @@ class ManifestReader {
     if (const Node* http = find("http"))
       if (const auto parsed = readParsed(*http, what + ".http", parseHttpProbe, problems_)) {
         probe = *parsed;
-        checkProbePort(*http, parsed->port, what);
+        if (http->text().starts_with("https://"))
+          problems_.add(http->where(), what + ".http takes no URL",
+                        habitHint("service:" + what, "https", ""));
+        else
+          checkProbePort(*http, parsed->port, what);
+      }
+    if (const Node* grpc = find("grpc"))
+      if (const auto parsed = readParsed(*grpc, what + ".grpc", parseGrpcProbe, problems_)) {
+        probe = *parsed;
+        checkProbePort(*grpc, parsed->port, what);
       }
     if (const Node* exec = find("exec"))
       probe = ExecProbe{readCommand(*exec, what + ".exec", problems_)};
@@ -641,10 +667,11 @@ class ManifestReader {
                       "write true, or remove it");
       probe = NotifyProbe{};
     }
-    if (map.ok() && named != 1)
+    // The error for the unknown key `https` says what to write.
+    if (map.ok() && named != 1 && node.find("https") == nullptr)
       problems_.add(node.where(), what + " wants one probe",
-                    "write one of {tcp: main}, {http: \"admin:/healthz\"}, {exec: [bin/check]} and "
-                    "{notify: true}");
+                    "write one of {tcp: main}, {http: \"admin:/healthz\"}, {grpc: main}, "
+                    "{exec: [bin/check]} and {notify: true}");
     readHttpOptions(map, node, probe ? std::get_if<HttpProbe>(&*probe) : nullptr);
     return probe;
   }

@@ -9,6 +9,10 @@ Footprint footprintOf(const Manifest& manifest) {
                       .cpu = static_cast<uint64_t>(manifest.limits.cpu.value_or(0))};
   for (const Port& port : manifest.ports)
     if (port.fixed) footprint.ports.push_back({*port.fixed, port.udp});
+  const bool has_own_port = !footprint.ports.empty();
+  for (const ServiceLink& link : manifest.links)
+    if (const auto port = manifest.hostPortOf(link)) footprint.ports.push_back({*port});
+  footprint.shares_ports = !has_own_port && !footprint.ports.empty();
   return footprint;
 }
 
@@ -21,6 +25,8 @@ Footprints footprintsOf(const ServiceMap& services) {
 Footprint combined(Footprint one, const Footprint& other) {
   one.memory = std::max(one.memory, other.memory);
   one.cpu = std::max(one.cpu, other.cpu);
+  one.shares_ports =
+      (one.shares_ports || one.ports.empty()) && (other.shares_ports || other.ports.empty());
   for (const FixedPort& port : other.ports)
     if (std::ranges::count(one.ports, port) == 0) one.ports.push_back(port);
   return one;

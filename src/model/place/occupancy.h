@@ -22,6 +22,8 @@ struct Footprint {
   uint64_t memory = 0;  // `limits.memory` in bytes; 0: no limit
   uint64_t cpu = 0;     // `limits.cpu` in thousandths of a CPU; 0: no limit
   std::vector<FixedPort> ports{};
+  // All of `ports` are those of links, which the instances of a service on one host share.
+  bool shares_ports = false;
 
   bool hasLimit() const { return memory > 0 || cpu > 0; }
 };

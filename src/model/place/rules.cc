@@ -104,7 +104,7 @@ constexpr std::array<PlaceRuleRow, 16> kRuleRows{{
     {PlaceRule::kPerHost, PlaceRuleEffect::kExcludes, PlaceRuleScope::kWithoutCount,
      [](A a, C c) -> double { return *c.own >= a.per_host; }},
     {PlaceRule::kOwnPort, PlaceRuleEffect::kExcludes, PlaceRuleScope::kWithPort,
-     [](A, C c) -> double { return *c.own > 0; }},
+     [](A a, C c) -> double { return *c.own > 0 && !a.footprint.shares_ports; }},
     {PlaceRule::kOtherPort, PlaceRuleEffect::kExcludesUnlessDeploy, PlaceRuleScope::kWithPort,
      [](A a, C c) -> double { return findTakenPort(a, c) != nullptr; },
      "its fixed ports are free there"},

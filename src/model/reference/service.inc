@@ -1118,6 +1118,16 @@ R"json({
         ],
         "pattern": "^(true|True|TRUE|false|False|FALSE)$"
        },
+       "local_port": {
+        "description": "The port at which the program reaches the link, for a client with a built-in address such as `127.0.0.1:9981`. Default: a port of the pool; in the private network of an `image`, the port on which the linked program listens.",
+        "type": [
+         "integer",
+         "string"
+        ],
+        "minimum": 1,
+        "maximum": 65535,
+        "pattern": "^(0|[1-9][0-9]*)$"
+       },
        "aliases": {
         "description": "Further host names of the link, in the private network of an `image`. Links to several ports of one service can share a name.",
         "type": "array",
@@ -1595,6 +1605,14 @@ R"json({
         "boolean"
        ]
       },
+      "grpc": {
+       "description": "A call of gRPC's standard health service, `grpc.health.v1.Health/Check`, as `PORT_NAME` or `PORT_NAME:/SERVICE`. Only `SERVING` passes.",
+       "type": [
+        "string",
+        "number",
+        "boolean"
+       ]
+      },
       "host": {
        "description": "The Host header of an `http` probe. Default: `localhost:PORT`.",
        "type": [
@@ -1676,6 +1694,14 @@ R"json({
       },
       "http": {
        "description": "An HTTP request, as `PORT_NAME:/PATH`. The response status decides the result.",
+       "type": [
+        "string",
+        "number",
+        "boolean"
+       ]
+      },
+      "grpc": {
+       "description": "A call of gRPC's standard health service, `grpc.health.v1.Health/Check`, as `PORT_NAME` or `PORT_NAME:/SERVICE`. Only `SERVING` passes.",
        "type": [
         "string",
         "number",

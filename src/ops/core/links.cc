@@ -43,9 +43,13 @@ Result<LinkList> linksInManifest(const LinkSources& from) {
 
 LinkList withKnownPorts(LinkList links, const LinkList& known, const PortRange& pool) {
   for (protocol::Link& link : links)
-    for (const protocol::Link& old : known)
-      if (protocol::isSameLink(link, old) && pool.contains(static_cast<uint16_t>(old.local_port)))
+    for (const protocol::Link& old : known) {
+      if (!protocol::isSameLink(link, old)) continue;
+      if (link.hasChosenPort())
+        link.port_claim = std::max(link.port_claim, old.port_claim);
+      else if (pool.contains(static_cast<uint16_t>(old.local_port)))
         link.local_port = old.local_port;
+    }
   return links;
 }
 
@@ -55,7 +59,8 @@ Result<LinkList> withReservedPorts(LinkList links, const HostConnection& host,
   // is refused before it is sent the rendering.
   if (host.bare || !protocol::hasFeature(host.hello, protocol::kConnectFeature)) {
     for (size_t i = 0; i < links.size(); ++i)
-      links[i].local_port = pool.last - static_cast<int>(i % pool.size());
+      if (!links[i].hasChosenPort())
+        links[i].local_port = pool.last - static_cast<int>(i % pool.size());
     return links;
   }
   CCTL_TRY(auto reserved,
@@ -85,7 +90,12 @@ protocol::Link encodeLink(const Inventory& inventory, const Manifest& manifest,
   encoded.to_loopback = leadsToLocalPort(inventory, link);
   encoded.follows_primary = followsPrimary(inventory, link, target_endpoints);
   encoded.fails_if_stopped = !link.waits_if_stopped;
-  if (manifest.hasPrivateNetwork()) encoded.inside_port = wellKnownPort(inventory, link);
+  if (manifest.hasPrivateNetwork()) {
+    encoded.inside_port = link.local_port ? *link.local_port : wellKnownPort(inventory, link);
+  } else if (link.local_port) {
+    encoded.local_port = *link.local_port;
+    encoded.port_claim = 1;
+  }
   return encoded;
 }
 

@@ -46,6 +46,8 @@ protocol::Probe encodeProbe(const Probe& probe, const std::vector<std::string>& 
     return {protocol::ProbeKind::kTcp, tcp->port, "", {}};
   if (const auto* http = std::get_if<HttpProbe>(&probe))
     return {protocol::ProbeKind::kHttp, http->port, http->path, {}, http->host, http->statuses};
+  if (const auto* grpc = std::get_if<GrpcProbe>(&probe))
+    return {protocol::ProbeKind::kGrpc, grpc->port, grpc->service, {}};
   if (std::holds_alternative<ExecProbe>(probe)) return {protocol::ProbeKind::kExec, "", "", exec};
   if (std::holds_alternative<NotifyProbe>(probe)) return {protocol::ProbeKind::kNotify, "", "", {}};
   return {};
@@ -303,6 +305,8 @@ Result<OneOffRendering> renderOneOff(const HostConnection& host, GenerationReque
   rendering.spec.backup.reset();
   if (!host.bare && protocol::usesTmpDir(rendering.spec))
     CCTL_CHECK(checkFeatures(host, {protocol::kTmpDirFeature}));
+  if (!host.bare && std::ranges::any_of(rendering.spec.links, &protocol::Link::hasChosenPort))
+    CCTL_CHECK(checkFeatures(host, {protocol::kChosenPortFeature}));
   if (!host.bare && std::ranges::any_of(rendering.spec.links, &protocol::Link::follows_primary))
     CCTL_CHECK(checkFeatures(host, {protocol::kPrimaryFeature}));
   return rendering;

@@ -11,6 +11,11 @@ Result<void> checkLink(const protocol::Link& link) {
       link.wait < Millis(1) || link.wait > std::chrono::hours(24))
     return fail(Code::kBadInput, "a link of {} to {} has an invalid name, port, instance or wait",
                 link.service, link.target);
+  if (constexpr int kMostClaims = 1'000'000'000;
+      link.hasChosenPort() && (link.local_port < 1 || link.local_port > 65535 ||
+                               link.port_claim < 0 || link.port_claim > kMostClaims))
+    return fail(Code::kBadInput, "link {} of {} has an invalid local port", link.name,
+                link.service);
   return {};
 }
 

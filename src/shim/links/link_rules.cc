@@ -11,6 +11,8 @@ std::map<int, protocol::Link> mergeLinks(const std::vector<protocol::Link>& link
   std::map<int, protocol::Link> merged;
   for (const protocol::Link& link : links) {
     protocol::Link& shared = merged.try_emplace(link.local_port, link).first->second;
+    if (link.port_claim > shared.port_claim) shared = link;
+    if (link.port_claim < shared.port_claim) continue;
     shared.wait = std::max(shared.wait, link.wait);
     shared.waits_once &= link.waits_once;
     shared.fails_if_stopped &= link.fails_if_stopped;

@@ -11,6 +11,7 @@
 namespace cctl::shim {
 
 // By local port. Generations that share a link may differ in `wait`, and the longest applies.
+// A chosen port leads where its newest claim says.
 std::map<int, protocol::Link> mergeLinks(const std::vector<protocol::Link>& links);
 
 struct Destination {

@@ -112,13 +112,28 @@ Result<protocol::ReservedLinks> Links::reserve(protocol::LinksReserveRequest req
   updateSoon();
   for (protocol::Link& link : request.links) {
     CCTL_CHECK(checkLink(link));
-    const auto port = reserveOne(link, {request.pool_low, request.pool_high});
+    const auto port = link.hasChosenPort()
+                          ? reserveChosen(link)
+                          : reserveOne(link, {request.pool_low, request.pool_high});
     if (!port)
       return fail(port.error().context(fmt::format("link {}.{}", link.service, link.name)));
     link.local_port = *port;
     entries_.at(*port).reserved_until = host_.loop.now() + kLinkReservation;
   }
   return protocol::ReservedLinks{std::move(request.links)};
+}
+
+// The port keeps its present target until a generation has the edited link.
+Result<int> Links::reserveChosen(protocol::Link& link) {
+  Entry& entry = entries_.contains(link.local_port) ? entries_.at(link.local_port) : entryFor(link);
+  const protocol::Link& holder = entry.served.route.link;
+  if (holder.service != link.service)
+    return fail(Code::kRefused, "port {} is taken by the link {}.{}; choose another `local_port`",
+                link.local_port, holder.service, holder.name);
+  link.port_claim =
+      holder.port_claim + (isSameLink(holder, link) && holder.hasChosenPort() ? 0 : 1);
+  CCTL_CHECK(bind(entry));
+  return link.local_port;
 }
 
 // A port that another process has taken is not given out again, so a new generation escapes it.

@@ -61,6 +61,8 @@ class Links {
   Entry& entryFor(const protocol::Link& link);
   [[nodiscard]] Result<void> bind(Entry& entry);
   [[nodiscard]] Result<int> reserveOne(protocol::Link link, PortPool pool);
+  // Also sets the link's `port_claim`.
+  [[nodiscard]] Result<int> reserveChosen(protocol::Link& link);
   void onFound(const protocol::Link& link, Fd listener);
   void onTargetChanged(const std::string& target);
   void update();

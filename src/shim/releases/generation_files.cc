@@ -68,13 +68,17 @@ Result<void> checkCommand(const GenerationSpec& spec) {
 
 Result<void> checkProbe(const GenerationSpec& spec, const protocol::Probe& probe,
                         std::string_view which) {
-  const bool on_port = probe.kind == ProbeKind::kTcp || probe.kind == ProbeKind::kHttp;
+  const bool on_port = probe.kind == ProbeKind::kTcp || probe.kind == ProbeKind::kHttp ||
+                       probe.kind == ProbeKind::kGrpc;
   if (on_port && spec.ports.count(probe.port) == 0)
     return fail(Code::kBadInput, "the {} probe names port \"{}\", which is not declared", which,
                 probe.port);
   if (probe.kind == ProbeKind::kHttp && (probe.path.empty() || probe.path.front() != '/' ||
                                          probe.path.find_first_of(" \r\n") != std::string::npos))
     return fail(Code::kBadInput, "\"{}\" is not a path to probe", probe.path);
+  if (constexpr size_t kLongestService = 255;
+      probe.kind == ProbeKind::kGrpc && probe.path.size() > kLongestService)
+    return fail(Code::kBadInput, "the {} probe names too long a gRPC service", which);
   const auto is_visible = [](char c) { return c > ' ' && c <= '~'; };
   const auto is_status = [](int status) { return status >= 100 && status <= 599; };
   if (!std::all_of(probe.host.begin(), probe.host.end(), is_visible) ||

@@ -15,6 +15,7 @@
 #include <string_view>
 
 #include "shim/supervise/check_log.h"
+#include "shim/supervise/grpc_health.h"
 #include "shim/supervise/http_response.h"
 
 namespace cctl::shim {
@@ -103,7 +104,7 @@ bool isForWant(int error) {
          error == ENOBUFS || error == ENOMEM;
 }
 
-// tcp: connects. http: asks for the path as well.
+// tcp: connects. http: asks for the path as well. grpc: calls the health service.
 class SocketAttempt final : public Attempt {
  public:
   SocketAttempt(EventLoop& loop, const ProbeTarget& target, Done done)
@@ -202,17 +203,42 @@ class SocketAttempt final : public Attempt {
     at_deadline_ = of_silence_;
     late_ = "no answer in time";
     if (target_.probe.kind == ProbeKind::kTcp) return conclude(Verdict::kGood, "connected");
+    if (!send(request())) return conclude(Verdict::kBad, "the connection was closed at once");
+    watch_ = loop_.watch(socket_.get(), EPOLLIN, [this](uint32_t) { onAnswer(); });
+  }
+
+  std::string request() const {
+    const std::string local = fmt::format("localhost:{}", target_.port);
+    if (target_.probe.kind == ProbeKind::kGrpc) return grpcHealthRequest(local, target_.probe.path);
     const std::string& host = target_.probe.host;
-    const std::string request = fmt::format(
+    return fmt::format(
         "GET {} HTTP/1.1\r\nHost: {}\r\nUser-Agent: clusterctl-shim\r\n"
         "Accept: */*\r\nConnection: close\r\n{}\r\n",
-        target_.probe.path, host.empty() ? fmt::format("localhost:{}", target_.port) : host,
+        target_.probe.path, host.empty() ? local : host,
         target_.claims_https ? "X-Forwarded-Proto: https\r\n" : "");
-    // A fresh socket's buffer takes this whole.
-    if (::send(socket_.get(), request.data(), request.size(), MSG_NOSIGNAL) !=
-        static_cast<ssize_t>(request.size()))
-      return conclude(Verdict::kBad, "the connection was closed at once");
-    watch_ = loop_.watch(socket_.get(), EPOLLIN, [this](uint32_t) { onAnswer(); });
+  }
+
+  // A fresh socket's buffer takes all that a probe sends.
+  bool send(const std::string& bytes) const {
+    return ::send(socket_.get(), bytes.data(), bytes.size(), MSG_NOSIGNAL) ==
+           static_cast<ssize_t>(bytes.size());
+  }
+
+  // After a good answer, the server closes first, for the reason given at onAnswer().
+  void onGrpcAnswer(bool is_closed) {
+    const GrpcHealthAnswer answer = parseGrpcHealthAnswer(answer_);
+    if (answer.has_settings && !std::exchange(has_acknowledged_, true)) send(grpcSettingsAck());
+    if (!answer.is_complete && !is_closed) return;
+    at_deadline_ = answer.is_serving ? Verdict::kGood : Verdict::kBad;
+    late_ = answer.is_complete    ? printable(answer.text)
+            : answer.has_settings ? "closed without an answer"
+                                  : "closed without an answer; a port with TLS needs an exec probe";
+    detail_.clear();
+    if (is_closed || !answer.is_serving) return conclude(at_deadline_, late_);
+    if (timer_.pending()) return;
+    send(grpcGoAway());
+    ::shutdown(socket_.get(), SHUT_WR);
+    timer_ = loop_.after(kBodyWait, [this] { conclude(at_deadline_, late_); });
   }
 
   // The status decides. The body is read too, because closing a socket with unread data resets the
@@ -222,6 +248,8 @@ class SocketAttempt final : public Attempt {
     const ssize_t got = ::recv(socket_.get(), buffer.data(), buffer.size(), 0);
     if (got < 0 && (errno == EAGAIN || errno == EINTR)) return;
     if (got > 0) answer_.append(buffer.data(), static_cast<size_t>(got));
+    if (target_.probe.kind == ProbeKind::kGrpc)
+      return onGrpcAnswer(got <= 0 || answer_.size() >= kMaxResponse);
     const HttpResponse response = parseHttpResponse(answer_);
     const bool ended = got <= 0 || response.complete || answer_.size() >= kMaxResponse;
     if (response.status_line.empty() && !ended) return;
@@ -251,6 +279,7 @@ class SocketAttempt final : public Attempt {
   size_t next_ = 0;
   bool others_took_ = false;
   bool refused_ = false;
+  bool has_acknowledged_ = false;  // the settings of a gRPC server
   bool wanting_;  // nothing was heard of anybody so far, for want of something of ours
   Fd socket_;
   Watch watch_;

@@ -18,7 +18,7 @@ enum class Taker { kNobodyYet, kService, kAnother };
 
 struct ProbeTarget {
   protocol::Probe probe;
-  int port = 0;                        // for tcp and http
+  int port = 0;                        // for tcp, http and grpc
   std::vector<std::string> addresses;  // tried in turn: 127.0.0.1, ::1, the host's own
   // For a port on which others answer, too: who has taken the connection of this client.
   std::function<Taker(const std::string& address, int port)> taker;

@@ -5,6 +5,7 @@
 
 #include "inventory_fixture.h"
 #include "model/config/spec.h"
+#include "model/place/occupancy.h"
 #include "model/render/render.h"
 
 namespace cctl::links_test {
@@ -47,6 +48,14 @@ TEST_CASE("links: both forms are read, imply depends_on, and survive in a spec")
         std::vector{ServiceName("db"), ServiceName("api"), ServiceName("shards")});
 }
 
+TEST_CASE("links: a chosen port is a fixed port that the instances on one host share") {
+  const LoadedInventory loaded = loadWith("connect: {x: {service: db, local_port: 81}}");
+  const Footprint footprint = footprintOf(appOf(loaded));
+  CHECK(footprint.ports == std::vector<FixedPort>{{81}});
+  CHECK(footprint.shares_ports);
+  CHECK_FALSE(combined(footprint, {.ports = {{82}}}).shares_ports);
+}
+
 TEST_CASE("links: a wrong one is one error on its line") {
   const std::pair<const char*, const char*> cases[] = {
       {"connect: [db]", "connect: a list where a map"},
@@ -63,7 +72,15 @@ TEST_CASE("links: a wrong one is one error on its line") {
       {"connect: {x: {service: dns, port: udp}}", "dns has no TCP port \"udp\""},
       {"connect: {x: shards}", "would fork its data"},
       {"connect: {x: app}\nports: {main: auto}", "connect goes round: app → app"},
+      {"connect: {x: app}\nports: {main: auto}", "`ordered: false`"},
+      {"connect: {x: {service: db, local_port: 0}}", "connect.x.local_port"},
+      {"connect: {x: {service: db, local_port: 21000}}", "lies in the pool"},
+      {"connect: {x: {service: db, local_port: 81}}\nports: {a: 81}", "the service's own port a"},
+      {"connect: {x: {service: db, local_port: 81}, y: {service: db, local_port: 81}}",
+       "is also that of connect.x"},
       {"env: {A: '{{connect.db.port}}'}", "name that link in connect"},
+      {"env: {A: '{{^connect.db}}{{connect.db.port}}{{/connect.db}}'}", "name that link"},
+      {"env: {A: '{{#connect.db.prot}}{{/connect.db.prot}}'}\nconnect: {db: db}", "did you mean"},
   };
   for (const auto& one : cases) {
     const LoadedInventory loaded = loadWith(one.first);

@@ -25,7 +25,8 @@ ports: {main: {socket: true, public: true}, admin: {local: true}}
 config: [{template: page, path: a, mode: 0640}, {file: page, path: b}]
 depends_on: [db]
 on_change: {db: restart}
-connect: {sql: {service: db, port: main, instance: 0, wait: 3s, wait_if_stopped: false, ordered: true}}
+connect: {sql: {service: db, port: main, instance: 0, wait: 3s, wait_if_stopped: false, ordered: true,
+                local_port: 5432}}
 route: {host: [a.test, b.test], path: /shop, port: main, protocol: h2c, sticky: True, timeout: 1m, redirect_from: c.test,
         basic_auth: "{{secret.a}}", unavailable_page: page, tls: {cert: "{{secret.b}}", key: "{{secret.c}}"}}
 secrets: {a: {env: A}, b: {file: b}, c: {command: [pass, c]}}
@@ -92,6 +93,11 @@ run: [bin/app]
 ports: {main: 53, dns: {port: 53, protocol: udp}}
 reload: {signal: HUP}
 health: {ready: {tcp: main}, live: {tcp: main}}
+)",
+    R"(place: {hosts: [host1]}
+run: [a]
+ports: {main: auto}
+health: {ready: {grpc: main}, live: {grpc: "main:/shop.Orders"}}
 )",
     "place: {hosts: [host1]}\nrun: [a]\nstateful: true\nbackup: {live: false, max_stop: 5s}\n",
     R"(place: {group: all}
