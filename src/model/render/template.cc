@@ -332,7 +332,8 @@ void checkTemplate(std::string_view text, const Location& where, const TemplateC
   if (problems.size() != before) return;
   ValueStack stack{&context};
   std::vector<bool> pushed;
-  for (const Tag& tag : tags) {
+  for (size_t i = 0; i < tags.size(); ++i) {
+    const Tag& tag = tags[i];
     if (tag.kind == TagKind::kComment) continue;
     if (tag.kind == TagKind::kClose) {
       if (pushed.back()) stack.pop_back();
@@ -340,7 +341,12 @@ void checkTemplate(std::string_view text, const Location& where, const TemplateC
       continue;
     }
     const Lookup lookup = lookUp(tag.name, stack);
-    if (lookup.value == nullptr && !lookup.open_ended && !isOnAbsentLink(tag, lookup))
+    const bool is_absent = isOnAbsentLink(tag, lookup);
+    if (is_absent && tag.kind == TagKind::kSection) {  // no rendering of this service shows it
+      i = tag.partner;
+      continue;
+    }
+    if (lookup.value == nullptr && !lookup.open_ended && !is_absent)
       reportUnknown(tag, lookup, problems);
     if (tag.kind == TagKind::kVariable) {
       if (lookup.value != nullptr) checkPrintable(tag, *lookup.value, problems);

@@ -2,15 +2,16 @@
 
 #include <algorithm>
 
+#include "model/place/occupancy.h"
+
 namespace cctl::ops {
 namespace {
 
 PortsOnHosts wantedPorts(const ServicePlan& plan) {
   PortsOnHosts ports;
   if (plan.planned.manifest == nullptr) return ports;  // gone, or never deployed
-  for (const Placed& placed : plan.planned.placement)
-    for (const Port& port : plan.planned.manifest->ports)
-      if (port.fixed) ports.emplace(placed.host, *port.fixed);
+  for (const FixedPort& port : footprintOf(*plan.planned.manifest).ports)
+    for (const Placed& placed : plan.planned.placement) ports.emplace(placed.host, port.number);
   return ports;
 }
 

@@ -7,6 +7,7 @@
 #include "ops/core/snapshot.h"
 #include "ops/fleet/other_cluster.h"
 #include "protocol/diagnostics.h"
+#include "protocol/links.h"
 
 namespace cctl::ops {
 namespace {
@@ -74,6 +75,26 @@ Result<void> checkNoStranger(const HostPool& hosts, HostConnection& host, const 
               describeListener(hosts.inventory(), listener.value_or(PortListener()), port, is_udp));
 }
 
+bool choosesLinkPort(const Manifest& manifest) {
+  return std::ranges::any_of(manifest.links, [&](const ServiceLink& link) {
+    return manifest.hostPortOf(link).has_value();
+  });
+}
+
+// Empty if the shim cannot say, and in a cluster where no link has a chosen port.
+std::vector<protocol::LinkStatus> linksOnHost(Operation& operation, const Manifest& manifest,
+                                              HostConnection& host) {
+  if (!choosesLinkPort(manifest) &&
+      std::ranges::none_of(operation.inventory().services,
+                           [](const auto& one) { return choosesLinkPort(one.second); }))
+    return {};
+  return host.shim
+      ->call<protocol::LinksReply>(protocol::LinksRequest{}, Deadline::in(kRequestTimeout),
+                                   operation.cancel)
+      .value_or(protocol::LinksReply{})
+      .links;
+}
+
 }  // namespace
 
 Result<TakenPorts> findTakenPorts(Operation& operation, const Manifest& manifest,
@@ -83,10 +104,17 @@ Result<TakenPorts> findTakenPorts(Operation& operation, const Manifest& manifest
   for (const Placed& one : itemsOf<StartStep>(plan)) starts.emplace(one.host, one.instance);
   std::vector<Port> ports = manifest.ports;
   std::erase_if(ports, [](const Port& port) { return port.isAuto(); });
+  std::set<int> of_links;
+  for (const ServiceLink& link : manifest.links)
+    if (const auto port = manifest.hostPortOf(link)) {
+      ports.push_back({link.name, port});
+      of_links.insert(*port);
+    }
   if (ports.empty()) return {};
   for (const auto& [name, id] : starts) {
     CCTL_TRY(HostConnection * host, operation.fleet.await(name));
     CCTL_TRY(const HostReport report, probeHostStatus(*host, "", operation.cancel));
+    const std::vector<protocol::LinkStatus> links = linksOnHost(operation, manifest, *host);
     protocol::PortsRequest ours_have_not;
     for (const Port& declared : ports) {
       const int port = *declared.fixed;
@@ -94,7 +122,15 @@ Result<TakenPorts> findTakenPorts(Operation& operation, const Manifest& manifest
                                        [&](const protocol::InstanceStatus& one) {
                                          return hasPort(operation.inventory(), one, declared);
                                        });
-      if (holder == report.instances.end()) {
+      const auto link = std::ranges::find(links, port, &protocol::LinkStatus::local_port);
+      if (link != links.end() && !declared.udp) {
+        if (link->service != manifest.service.str() || !of_links.contains(port))
+          taken[{name, port}] = {
+              Code::kBadInput,
+              fmt::format("{} is to have port {} on {}, and the link {}.{} has it: choose another "
+                          "port or host, or first apply another `local_port` for that link",
+                          id, port, name, link->service, link->name)};
+      } else if (holder == report.instances.end()) {
         (declared.udp ? ours_have_not.udp : ours_have_not.ports).push_back(port);
       } else if (holder->service != manifest.service.str()) {
         taken[{name, port}] = {

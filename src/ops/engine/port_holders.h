@@ -11,8 +11,8 @@ namespace cctl::ops {
 
 using PortsOnHosts = std::set<std::pair<HostName, int>>;
 
-// The fixed ports of the plan's new instances that another service has, running or stopped, or that
-// another process listens on. Each error says who has the port, and what helps.
+// The fixed ports of the plan's new instances and of their links that another service has, running
+// or stopped, or that another process listens on. Each error says who has the port, and what helps.
 using TakenPorts = std::map<std::pair<HostName, int>, Error>;
 [[nodiscard]] Result<TakenPorts> findTakenPorts(Operation& operation, const Manifest& manifest,
                                                 const Plan& plan);

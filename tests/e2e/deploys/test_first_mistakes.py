@@ -26,18 +26,18 @@ class FirstMistakes(SharedCluster):
         self.deploy("gone", "exec python3 -m http.server $PORT", "ports: {main: auto}\nupgrade: {observe: 0s}\n"
                     "health: {ready: {tcp: main}, start_timeout: 2m}", 0)
         self.c.edit("gone", "{tcp: main}", "{exec: ['true']}")
-        self.c.release("gone", "2", {"bin/run": "#!/bin/sh\nsleep 2; exit 1\n"})
+        self.c.release("gone", "2", {"bin/run": "#!/bin/sh\nsleep 1; exit 1\n"})
         done = self.c.run("deploy", "gone", "2", check=3)
         self.assertNotIn("listen on", done.stdout + done.stderr)
         self.assertIn("exit", done.stdout + done.stderr)
 
     def test_an_https_probe_is_sent_to_exec(self) -> None:
+        self.addCleanup(Path(self.c.inventory, "services/tls.yaml").unlink)
         for probe in "{https: 'main:/'}", "{http: 'https://localhost/'}":
             self.c.manifest("tls", "service: tls\nplace: {hosts: [host1]}\nrun: [a]\nports: {main: auto}\n"
                                    f"health: {{ready: {probe}}}\n")
-            done = self.c.run("validate", check=2)
+            done = self.c.run("validate", check=65)
             self.assertIn("exec: [curl", done.stdout + done.stderr)
-        Path(self.c.inventory, "services/tls.yaml").unlink()
 
     def test_removing_stateful_names_the_files(self) -> None:
         self.deploy("notes", "echo 1 >notes.txt; exec sleep 1d", "stateful: true\nhealth: {ready: {exec: [test, -s, notes.txt]}}", 0)

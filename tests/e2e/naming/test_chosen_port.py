@@ -40,8 +40,11 @@ class ChosenPort(SharedCluster):
         wait_for(lambda: self.answer() == "old", what="the link of the next shim")
 
         self.client("rival", "new")
-        refused = self.c.run("deploy", "rival", check=(2, 77))
-        self.assertRegex(refused.stdout + refused.stderr, "port 9981 is taken by.* client")
+        self.c.manifest("server", "service: server\nplace: {hosts: [host1]}\nrelease: none\nrun: [sleep, 1d]\n"
+                                  "ports: {main: 9981}\n")
+        for service in "rival", "server":
+            refused = self.c.run("deploy", service, check=65)
+            self.assertIn("port 9981 on host1, and the link client.solver has it", refused.stdout + refused.stderr)
         self.assertEqual(self.answer(), "old")
 
     def test_a_section_on_a_link_that_a_process_lacks_is_empty(self) -> None:
@@ -56,7 +59,7 @@ class ChosenPort(SharedCluster):
             processes: {web: {connect: {db: db}}, worker: {connect: {other: db}}, idle: {}}
             """)
         for process, text in ("web", "db=127.0.0.1"), ("worker", "alone"), ("idle", "alone"):
-            self.assertIn(text, self.c.run("render", f"shop-{process}").stdout)
+            self.assertIn(text, self.c.run("render", "--sample", f"shop-{process}").stdout)
 
 
 if __name__ == "__main__":

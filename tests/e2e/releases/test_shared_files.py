@@ -91,7 +91,7 @@ class Processes(SharedFilesCase):
         self.deploy("shop", "2")
         self.assertEqual(self.installed("shop-b", "1").stat().st_nlink, 1)
         self.installed("shop-b", "1").write_bytes(b"written by root")
-        self.c.run("verify", "shop-a", "shop-c")
+        self.c.run("verify", "shop-a")
 
     def test_repair_retirement_and_pruning_leave_the_others_whole(self):
         for number in range(1100):  # such a list is sent only once

@@ -98,6 +98,7 @@ std::vector<LifecycleEvent> everyLifecycleEvent() {
           on::EarlierExit{exitWith(1)},
           on::Unrecorded{kSomeProcess, false},
           on::Resume{},
+          on::DependenciesSettled{},
           on::Resume{.lost_process = true}};
 }
 
@@ -107,7 +108,8 @@ auto keyOf(const Stepper& one) {
   const GenerationRecord& record = one.last.record;
   return std::tuple(state.phase, state.stop_reason, state.on_schedule, state.attempt.main_ended,
                     state.attempt.is_hung, record.up, record.was_ready, record.process.has_value(),
-                    record.process && record.process->pre_start, one.start_waits, one.stop_waits);
+                    record.process && record.process->pre_start, one.start_waits, one.stop_waits,
+                    state.awaits_dependencies);
 }
 
 void sendAndCheck(Stepper& one, const LifecycleEvent& event) {
@@ -135,6 +137,7 @@ void sendAndCheck(Stepper& one, const LifecycleEvent& event) {
   if (awaits_process || awaits_time) REQUIRE(state.deadline);
   if (one.start_waits) REQUIRE((awaits_process || state.phase == Phase::kPreparing));
   if (one.stop_waits) REQUIRE(state.isEnding());
+  if (state.awaits_dependencies) REQUIRE((state.phase == Phase::kPreparing && !one.start_waits));
   if (state.isEnding()) REQUIRE(has_process);
   if (state.atRest() || awaits_time || one.count<act::Spawn>() > 0) REQUIRE_FALSE(has_process);
 }
@@ -143,6 +146,7 @@ TEST_CASE("lifecycle: in every phase, each request gets one answer and each wait
   std::vector<protocol::GenerationSpec> specs(4);
   specs[3].unset = std::vector<std::string>{"health.start_timeout", "restart.limit"};
   specs[0].limit_core = 1;
+  specs[3].needs = {"db"};
   specs[0].pre_start = protocol::TimedCommand{{"hook"}};
   specs[1].restart.when = protocol::RestartWhen::kNever;
   specs[2].schedule = {.cron = "* * * * * *", .timeout = Millis(5'000)};
@@ -150,6 +154,7 @@ TEST_CASE("lifecycle: in every phase, each request gets one answer and each wait
   std::set<std::pair<Phase, size_t>> visited;
   for (const protocol::GenerationSpec& spec : specs) {
     std::deque<Stepper> open{Stepper(spec)};
+    open.front().last.record.booted_at = Millis(0);
     std::set<decltype(keyOf(open.front()))> known;
     for (; !open.empty(); open.pop_front())
       for (const LifecycleEvent& event : events) {
