@@ -4,19 +4,18 @@
 
 #include "ops/advice/remedies.h"
 #include "ops/serving/downtime.h"
+#include "ops/serving/standing.h"
 
 namespace cctl::ops {
 namespace {
 
-constexpr const char* kStopped = "is stopped";
-
+// Members are published whatever their state, so only the current generation counts.
 std::string troubleOfMember(const Snapshot& snapshot, const ReplicaSetMember& member) {
-  if (snapshot.desired.held.contains(member.where.instance.index)) return kStopped;
-  if (!snapshot.hosts.contains(member.where.host)) return "is unreachable";
-  if (!member.status) return "does not run";
-  if (member.status->hasLapsed()) return "fails its readiness check";
-  const bool is_ready = member.status->state == protocol::InstanceState::kReady;
-  return is_ready && !member.isPending() ? "" : "is not ready";
+  Standing standing{member.is_stopped ? OperatorState::kStopped : OperatorState::kInService,
+                    obstacleOf(member.status ? &*member.status : nullptr), true};
+  if (standing.couldServe() && member.isPending()) standing.obstacle = Obstacle::kNotReady;
+  if (!snapshot.hosts.contains(member.where.host)) standing.obstacle = Obstacle::kHostSilent;
+  return std::string(standingText(standing));
 }
 
 bool stopsMember(const Wave& wave, const ReplicaSetMember& member) {
@@ -61,7 +60,7 @@ void assumeDone(const Wave& wave, Members& members) {
 
 // Nothing but an operator brings such a member back.
 std::string adviceForStopped(const Members& members) {
-  const auto stopped = std::ranges::find(members, kStopped, &ReplicaSetMember::trouble);
+  const auto stopped = std::ranges::find(members, true, &ReplicaSetMember::is_stopped);
   if (stopped == members.end()) return "";
   const std::string instance = stopped->where.instance.text();
   return "; " + remediesText({commandStep("Start that member first", "start " + instance)});
@@ -71,7 +70,7 @@ std::string adviceForStopped(const Members& members) {
 
 StopTurn ReplicaSetMember::turn() const {
   if (status && status->isPrimary()) return StopTurn::kPrimary;
-  return trouble.empty() ? StopTurn::kReady : StopTurn::kBroken;
+  return isHealthy() ? StopTurn::kReady : StopTurn::kBroken;
 }
 
 bool ReplicaSetMember::isPending() const {
@@ -85,6 +84,7 @@ Members membersOf(const Snapshot& snapshot) {
     ReplicaSetMember& member = members.emplace_back(ReplicaSetMember{where});
     if (const auto* status = snapshot.current(where.host, where.instance.index))
       member.status = *status;
+    member.is_stopped = isStopped(snapshot.desired, where.instance.index);
     member.trouble = troubleOfMember(snapshot, member);
   }
   const std::vector<size_t> primaries = findPrimaries(reportsOf(members));
@@ -144,7 +144,7 @@ std::optional<protocol::BackupLineage> lineageOfReplicaSet(const Members& member
   protocol::BackupLineage lineage = (*primary)->status->backup->lineage;
   if (lineage.epoch == 0) return std::nullopt;
   for (const ReplicaSetMember& one : members)
-    if (one.trouble.empty() && one.status->backup &&
+    if (one.isHealthy() && one.status->backup &&
         one.status->backup->lineage.repository == lineage.repository &&
         one.status->backup->lineage.epoch > lineage.epoch)
       lineage = one.status->backup->lineage;
@@ -154,7 +154,7 @@ std::optional<protocol::BackupLineage> lineageOfReplicaSet(const Members& member
 Members missingFromQuorum(const Members& electors) {
   Members missing;
   for (const ReplicaSetMember& one : electors)
-    if (!one.trouble.empty()) missing.push_back({one.where, std::nullopt, one.trouble});
+    if (!one.isHealthy()) missing.push_back({one.where, std::nullopt, one.trouble});
   return electors.size() > 2 && missing.size() * 2 >= electors.size() ? missing : Members();
 }
 
@@ -186,7 +186,7 @@ std::string whyDegrading(const Wave& wave, const Members& members) {
   for (const ReplicaSetMember& one : members) {
     if (!stopsMember(wave, one)) {
       if (one.where.instance.service == members.front().where.instance.service) ++staying;
-      if (!one.trouble.empty())
+      if (!one.isHealthy())
         troubles.push_back(
             fmt::format("{} on {} {}", one.where.instance, one.where.host, one.trouble));
     } else if (one.turn() != StopTurn::kBroken) {

@@ -9,8 +9,10 @@ namespace cctl::ops {
 struct ReplicaSetMember {
   Placed where;
   std::optional<protocol::InstanceStatus> status{};
-  std::string trouble{};  // why it is not ready; empty: it is
+  std::string trouble{};    // why it is not ready; empty: it is
+  bool is_stopped = false;  // by an operator
 
+  bool isHealthy() const { return trouble.empty(); }
   StopTurn turn() const;
   // Its shim is about to report its role.
   bool isPending() const;
