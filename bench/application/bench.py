@@ -54,6 +54,7 @@ def run(options: Options) -> list[Figure]:
         rounds = [(deploy(cluster, f"one{i}", 1, size), deploy(cluster, f"ten{i}", 10, size))
                   for i in range(1 if options.quick else 3)]
     one, ten = ([statistics.median(column) for column in zip(*runs)] for runs in zip(*rounds))
-    return [Figure(f"ten processes, {name}", unit, ten[i], one[i], target=f"{factor} x one process", limit=factor * one[i])
+    return [Figure(f"ten processes, {name}", unit, ten[i], one[i], target=f"{factor} x one process",
+                   limit=factor * one[i])
             for i, (name, unit, factor) in enumerate(
                 [("disk space", "MB", 1.1), ("bytes sent", "MB", 1.1), ("until installed", "s", 1.5)])]

@@ -40,7 +40,8 @@ class FirstMistakes(SharedCluster):
             self.assertIn("exec: [curl", done.stdout + done.stderr)
 
     def test_removing_stateful_names_the_files(self) -> None:
-        self.deploy("notes", "echo 1 >notes.txt; exec sleep 1d", "stateful: true\nhealth: {ready: {exec: [test, -s, notes.txt]}}", 0)
+        self.deploy("notes", "echo 1 >notes.txt; exec sleep 1d",
+                    "stateful: true\nhealth: {ready: {exec: [test, -s, notes.txt]}}", 0)
         self.c.edit("notes", "stateful: true", "")
         done = self.c.run("apply", "notes", "--yes")
         self.assertRegex(done.stdout + done.stderr, r"without `stateful`.*notes.txt on host1.*/notes/instances/0/data")

@@ -27,13 +27,12 @@ server.wait_for_termination()
 class GrpcProbe(SharedCluster):
     HOSTS = 1
 
-    def deploy(self, service: str, health: dict, run: tuple[str, ...] = ("bin/server",), check: int = 0) -> str:
+    def deploy(self, service: str, health: dict, run: tuple[str, ...] = ("bin/server",)) -> None:
         self.c.manifest(service, json.dumps({
             "service": service, "place": {"hosts": ["host1"]}, "run": run, "ports": {"main": "auto"},
             "health": {"start_timeout": "2m", **health}, "stop": {"grace": "1s"}, "upgrade": {"observe": "0s"}}))
         self.c.release(service, "1", {"bin/server": SERVER})
-        done = self.c.run("deploy", service, "1", check=check)
-        return done.stdout + done.stderr
+        self.c.run("deploy", service, "1")
 
     def await_event(self, service: str, text: str) -> None:
         wait_for(lambda: text in self.c.run("events", service).stdout, what=text)
@@ -44,6 +43,7 @@ class GrpcProbe(SharedCluster):
         Path(self.c.live_path(1, "services/orders/instances/0/data/cold")).touch()
         self.await_event("orders", "NOT_SERVING")
         self.assertEqual(self.c.instances("orders", check=None)["orders/0"]["restarts"], 0)
+        self.assertEqual(self.c.run("logs", "orders").stdout, "")  # the server has no complaint about the probes
 
     def test_a_frozen_process_is_restarted(self) -> None:
         self.deploy("frozen", {"ready": {"grpc": "main"}, "live": {"grpc": "main", "timeout": "3s", "failures": 2}})
@@ -52,10 +52,13 @@ class GrpcProbe(SharedCluster):
 
     def test_a_failure_names_what_the_server_said(self) -> None:
         for service, probe, run, answer in (
-                ("unknown", "main:/shop.Other", ("bin/server",), "NOT_FOUND (the server does not know that service): unknown"),
+                ("unknown", "main:/shop.Other", ("bin/server",),
+                 "NOT_FOUND (the server does not know that service): unknown"),
                 ("bare", "main", ("bin/server", "bare"), "UNIMPLEMENTED (the server has no grpc.health.v1.Health)"),
-                ("plain", "main", ("/usr/bin/python3", "-m", "http.server", "{{port.main}}"), "the port speaks no gRPC")):
-            self.deploy(service, {"ready": {"tcp": "main"}, "live": {"grpc": probe, "timeout": "1m", "failures": 2}}, run)
+                ("plain", "main", ("/usr/bin/python3", "-m", "http.server", "{{port.main}}"),
+                 "the port speaks no gRPC")):
+            live = {"grpc": probe, "timeout": "1m", "failures": 2}
+            self.deploy(service, {"ready": {"tcp": "main"}, "live": live}, run)
             self.await_event(service, answer)
             self.c.run("stop", service, "--yes")
 

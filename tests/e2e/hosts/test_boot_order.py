@@ -43,7 +43,8 @@ class BootOrder(SharedCluster):
         wait_for(lambda: "waits for db/0" in self.status("web").get("note", ""), what="the wait of the next shim")
         Path(c.bed.live_root(1), "var/cold").unlink()
         self.await_ready("front")
-        ready = [one["service"] for one in c.events() if one["kind"] == "ready" and one["service"] in ("db", "web", "front")]
+        ready = [one["service"] for one in c.events()
+                 if one["kind"] == "ready" and one["service"] in ("db", "web", "front")]
         self.assertEqual(ready[3:], ["db", "web", "front"])
 
 

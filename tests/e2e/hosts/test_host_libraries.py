@@ -52,7 +52,8 @@ class HostLibraries(SharedCluster):
         directory = self.c.bed.live_root(1) / "opt/vendor"
         directory.mkdir()
         (directory / library.name).write_bytes(library.read_bytes())
-        for service, run_path, variable, status in (("astray", "/opt", "/opt/other", 77), ("runpath", "/opt/vendor", "", 0),
+        for service, run_path, variable, status in (("astray", "/opt", "/opt/other", 77),
+                                                    ("runpath", "/opt/vendor", "", 0),
                                                     ("variable", "/opt", "/opt/other:/opt/vendor", 0)):
             self.c.manifest(service, f"service: {service}\nplace: {{hosts: [host1]}}\nrun: [bin/app]\n"
                                      f"env: {{LD_LIBRARY_PATH: '{variable}'}}\nupgrade: {{observe: 0s}}\n")

@@ -35,7 +35,8 @@ int main(int count, char** words) {
   if (bind(listener, (void*)&own, sizeof own) || listen(listener, 64) || getrlimit(RLIMIT_NOFILE, &files)) return 1;
   size_t size = strlen(strcpy(manager.sun_path, getenv("NOTIFY_SOCKET")));
   if (manager.sun_path[0] == '@') manager.sun_path[0] = 0;
-  sendto(socket(AF_UNIX, SOCK_DGRAM, 0), "READY=1", 7, 0, (void*)&manager, offsetof(struct sockaddr_un, sun_path) + size);
+  sendto(socket(AF_UNIX, SOCK_DGRAM, 0), "READY=1", 7, 0, (void*)&manager,
+         offsetof(struct sockaddr_un, sun_path) + size);
   for (int client;; close(client))
     if (read(client = accept(listener, 0, 0), text, sizeof text) > 0)
       dprintf(client, "HTTP/1.0 200 OK\r\n\r\n%s %d:%d %s %s %o %ld %d", words[count - 1], getuid(), getgid(),
@@ -58,7 +59,8 @@ class FromSystemd(SharedCluster):
 
     def balance_to(self, port: int, *options: str) -> None:
         (self.c.bed.live_root(2) / "etc/balancer.conf").write_text(NGINX.format(port=port))
-        self.c.bed.exec(2, f"nginx -e /tmp/nginx.log -c /etc/balancer.conf {' '.join(options)} >/dev/null 2>&1 </dev/null")
+        self.c.bed.exec(2, f"nginx -e /tmp/nginx.log -c /etc/balancer.conf {' '.join(options)} "
+                           ">/dev/null 2>&1 </dev/null")
         wait_for(lambda: self.get().startswith(str(port)), what=f"an answer from port {port}")
 
     def install_unit(self, unit: str) -> None:
