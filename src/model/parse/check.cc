@@ -265,10 +265,17 @@ void checkCycles(const Inventory& inventory, Problems& problems) {
     const bool has_guest = std::ranges::any_of(cycle, [&](const ServiceName& name) {
       return std::ranges::count(cycle, inventory.services.at(name).data_of) > 0;
     });
+    const bool has_link = std::ranges::any_of(cycle, [&](const ServiceName& name) {
+      return std::ranges::any_of(inventory.services.at(name).links, [&](const ServiceLink& link) {
+        return link.ordered && std::ranges::count(cycle, link.target) > 0;
+      });
+    });
     problems.add(placeOf(first, {key}), fmt::format("{} goes round: {}", key, path),
-                 has_guest ? "the owner of the data starts first, so give its link `ordered: "
-                             "false`, or remove its dependency"
-                           : "remove one of these");
+                 has_guest  ? "the owner of the data starts first, so give its link `ordered: "
+                              "false`, or remove its dependency"
+                 : has_link ? "give the link of the service that starts first `ordered: false`, as "
+                              "in {service: NAME, ordered: false}"
+                            : "remove one of these");
   }
 }
 
@@ -286,20 +293,29 @@ void checkSharedPorts(const Inventory& inventory, Problems& warnings) {
   std::map<std::tuple<HostName, uint16_t, bool>, ServiceName> holders;
   for (const auto& [name, manifest] : inventory.services) {
     const std::vector<HostName> hosts = certainHosts(inventory, manifest);
-    for (const Port& port : manifest.ports) {
-      if (port.isAuto()) continue;
+    const auto claim = [&, &name = name, &manifest = manifest](
+                           const char* key, const std::string& entry, uint16_t number, bool udp,
+                           const char* hint) {
       std::map<ServiceName, std::vector<std::string>> clashes;
       for (const HostName& host : hosts) {
-        const auto [holder, fresh] = holders.emplace(std::tuple{host, *port.fixed, port.udp}, name);
+        const auto [holder, fresh] = holders.emplace(std::tuple{host, number, udp}, name);
         if (!fresh && holder->second != name) clashes[holder->second].push_back(host.str());
       }
       for (const auto& [other, on] : clashes)
-        warnings.add(placeOf(manifest, {"ports", port.name}),
-                     fmt::format("ports.{}: {} and {} cannot run side by side, both want port {} "
-                                 "on {}",
-                                 port.name, other, name, *port.fixed, foldNodeSet(on)),
-                     "make one of them auto, or place them on different hosts");
-    }
+        warnings.add(
+            placeOf(manifest, {key, entry}),
+            fmt::format("{}.{}: {} and {} cannot run side by side, both want port {} on {}", key,
+                        entry, other, name, number, foldNodeSet(on)),
+            hint);
+    };
+    for (const Port& port : manifest.ports)
+      if (port.fixed)
+        claim("ports", port.name, *port.fixed, port.udp,
+              "make one of them auto, or place them on different hosts");
+    for (const ServiceLink& link : manifest.links)
+      if (const auto port = manifest.hostPortOf(link))
+        claim("connect", link.name, *port, false,
+              "choose another local_port, or place them on different hosts");
   }
 }
 

@@ -43,6 +43,20 @@ std::string_view manifestTextAt(const Manifest& manifest,
   return node != nullptr ? std::string_view(node->text()) : "";
 }
 
+bool hasSectionOnAbsentLink(const Inventory& inventory, const Manifest& manifest) {
+  Problems syntax;
+  for (const TemplateText& text : templateTexts(manifest, inventory.templates))
+    for (const Tag& tag : scanTags(text.text, {}, syntax)) {
+      if (!isSectionOnLink(tag)) continue;
+      const std::vector<std::string> parts = splitName(tag.name);
+      const auto is_meant = [&](const ServiceLink& link) {
+        return parts.size() == 1 || link.name == parts[1];
+      };
+      if (std::ranges::none_of(manifest.links, is_meant)) return true;
+    }
+  return false;
+}
+
 struct ValueVersion {
   const char* what;
   const char* since;
@@ -84,6 +98,7 @@ constexpr ValueVersion kValueVersions[] = {
      [](const Inventory& inventory, const Manifest& one) {
        return namesTmpDir(one, inventory.templates);
      }},
+    {"section on a link that it lacks", "0.11.0", hasSectionOnAbsentLink},
     {"user name with a domain", "0.10.0",
      [](const Inventory&, const Manifest& one) { return one.user.find('@') != std::string::npos; }},
     {"name of a real-time signal", "0.5.0",
