@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <filesystem>
+#include <utility>
 
 #include "base/text.h"
 #include "ops/artifacts/push.h"
@@ -13,6 +14,8 @@ namespace {
 
 constexpr ptrdiff_t kMostCopiesAtOnce = 2;  // each takes a thread that repairs use too
 constexpr size_t kHostsCopiedToAtOnce = 8;
+constexpr Millis kFetchedIsKept{30'000};  // after the last copy of it
+constexpr char kExpireFetchedJob[] = "expire the fetched release";
 constexpr uint64_t kDiskLeftByCopies = 64U << 20U;  // the registry may be on the same disk
 
 // The fetch goes through a temporary directory into the store.
@@ -50,9 +53,15 @@ Result<ops::ReleaseSource> fetchForCopy(ops::Operation& operation,
 
 }  // namespace
 
+struct ReleaseCopies::Fetched {
+  std::shared_ptr<const std::string> scratch;  // has the files
+  ops::ReleaseSource source;
+};
+
 class ReleaseCopies::Copy final : private ops::EventSink {
  public:
-  explicit Copy(const MasterContext& context) : cancel(&context.stopping), context_(context) {}
+  explicit Copy(ReleaseCopies& owner)
+      : cancel(&owner.context_.stopping), owner_(owner), context_(owner.context_) {}
 
   void run(const protocol::ReleaseCopy& request) {
     const Result<void> done = copyAll(request);
@@ -81,8 +90,9 @@ class ReleaseCopies::Copy final : private ops::EventSink {
     ops::FencedRegisters registers(context_.registers);
     ops::Operation operation{
         hosts, registers, *this, &cancel, masterIdentity(nullptr), "clusterctl serve"};
-    CCTL_TRY(const auto scratch, release::ReleaseStore(hosts.inventory().releases).makeScratch());
-    CCTL_TRY(const ops::ReleaseSource source, fetchForCopy(operation, request, *scratch));
+    CCTL_TRY(const ServiceName service, parseServiceName(request.service));
+    CCTL_TRY(const auto fetched, owner_.fetch(operation, request));
+    const ops::ReleaseSource source = fetched->source.forService(service);
     const ops::Pusher pusher(operation, source,
                              std::min(request.hosts.size(), kHostsCopiedToAtOnce), request.share);
     hosts.runtime().forEach(request.hosts.size(), kHostsCopiedToAtOnce, [&](size_t i) {
@@ -97,9 +107,11 @@ class ReleaseCopies::Copy final : private ops::EventSink {
       else
         progress_.problem = pushed.error().message;
     });
+    owner_.keepFetched(fetched);
     return {};
   }
 
+  ReleaseCopies& owner_;
   const MasterContext& context_;
   std::mutex mutex_;
   protocol::CopyProgress progress_;
@@ -116,7 +128,7 @@ protocol::CopyProgress ReleaseCopies::follow(const protocol::ReleaseCopy& reques
           return !one.second->progress().has_ended;
         }) >= kMostCopiesAtOnce)
       return {};  // the command asks again
-    const auto copy = copies_[request.id] = std::make_shared<Copy>(context_);
+    const auto copy = copies_[request.id] = std::make_shared<Copy>(*this);
     context_.slow_jobs.post("copy " + request.id, Millis(0),
                             [copy, request] { copy->run(request); });
   }
@@ -125,6 +137,40 @@ protocol::CopyProgress ReleaseCopies::follow(const protocol::ReleaseCopy& reques
   context_.quick_jobs.post("expire " + request.id, protocol::kCopyAskedWithin,
                            [this, id = request.id] { expire(id); });
   return copy.progress();
+}
+
+Result<std::shared_ptr<const ReleaseCopies::Fetched>> ReleaseCopies::fetch(
+    ops::Operation& operation, const protocol::ReleaseCopy& request) {
+  std::shared_ptr<const Fetched> last;
+  {
+    const std::lock_guard lock(mutex_);
+    last = std::exchange(last_fetched_, nullptr);
+  }
+  if (last && last->source.info.digest == request.digest &&
+      last->source.info.version.str() == request.version)
+    return last;
+  last.reset();  // frees its disk space
+  CCTL_TRY(const auto scratch, release::ReleaseStore(operation.inventory().releases).makeScratch());
+  CCTL_TRY(ops::ReleaseSource source, fetchForCopy(operation, request, *scratch));
+  context_.log(fmt::format("fetched {} {} from {}, to copy it to other hosts", request.service,
+                           request.version, request.from_host));
+  return std::make_shared<const Fetched>(Fetched{scratch, std::move(source)});
+}
+
+// Here and below, the files are removed after the lock is released.
+void ReleaseCopies::keepFetched(std::shared_ptr<const Fetched> fetched) {
+  const std::lock_guard lock(mutex_);
+  last_fetched_.swap(fetched);
+  fetched_until_ = context_.runtime.now() + kFetchedIsKept;
+  context_.slow_jobs.post(kExpireFetchedJob, kFetchedIsKept, [this] { expireFetched(); });
+}
+
+void ReleaseCopies::expireFetched() {
+  std::shared_ptr<const Fetched> expired;
+  const std::lock_guard lock(mutex_);
+  if (const Millis left = fetched_until_ - context_.runtime.now(); left > Millis(0))
+    return context_.slow_jobs.post(kExpireFetchedJob, left, [this] { expireFetched(); });
+  last_fetched_.swap(expired);
 }
 
 void ReleaseCopies::expire(const std::string& id) {

@@ -21,11 +21,20 @@ class ReleaseCopies {
 
  private:
   class Copy;
+  struct Fetched;
   void expire(const std::string& id);
+  // The processes of an application ask for their release one after the other, so the one that was
+  // fetched last is kept for a while.
+  [[nodiscard]] Result<std::shared_ptr<const Fetched>> fetch(ops::Operation& operation,
+                                                             const protocol::ReleaseCopy& request);
+  void keepFetched(std::shared_ptr<const Fetched> fetched);
+  void expireFetched();
 
   const MasterContext& context_;
   std::mutex mutex_;
   std::map<std::string, std::shared_ptr<Copy>> copies_;
+  std::shared_ptr<const Fetched> last_fetched_;
+  Millis fetched_until_{0};
 };
 
 }  // namespace cctl::serve

@@ -44,6 +44,20 @@ class LeaderCopies(SharedCluster):
         done = self.deploy("3", 1, "exec", lambda: self.c.bed.exec(int(leader[-1]), "kill", "-KILL", str(pid)))
         self.assert_runs("3", done)
 
+    def test_an_application_is_uploaded_and_fetched_once(self):
+        c = self.c
+        keys = "service: shop\nuser: auto\nrun: [sleep, 1d]\nupgrade: {observe: 0s}\nprocesses:\n"
+        c.manifest("shop", keys + "".join(
+            f"  p{i}: {{place: {{hosts: [{hosts}]}}}}\n"
+            for i, hosts in enumerate(["host1", "host2", "host3", "host1, host2, host3", "host2, host3"])))
+        c.release("shop", "1", {"payload": os.urandom(4 << 20)})
+        first = Path(c.live_path(1, "services/shop-p0/1/payload"))
+        done = c.run("-v", "deploy", "shop", "1")
+        self.assertEqual((done.stderr.count("4.0 MiB sent"), done.stderr.count("copied by the leader")), (1, 2),
+                         done.stderr)
+        self.assertEqual(first.stat().st_nlink, 2)
+        self.assertEqual(c.run("logs", "clusterctl-master", "--grep", "fetched shop").stdout.count("fetched shop"), 1)
+
 
 class MovesThroughMaster(SharedCluster):
     HOSTS = 2
