@@ -13,6 +13,7 @@ enum class Access {
   kRead,
   kOperate,
   kUpload,
+  kClosed,  // to every token
 };
 
 // What a request asks for.
@@ -21,6 +22,11 @@ struct Demand {
   // All services and applications that it reads or changes. Empty: it is not limited to any.
   std::vector<std::string> services{};
 };
+
+struct CommandReach;
+// Of a command line that a client has sent, and of a request to services/SERVICE/ACTION.
+Demand demandOfCommand(const CommandReach& reach);
+Demand demandOfAction(const std::string& service, const std::string& action);
 
 // Pure. Why the request is refused, or nullopt.
 std::optional<std::string> refusalOfDemand(const Principal& principal, const Demand& demand,
