@@ -19,7 +19,8 @@ struct HostLoss {
   HostName host;
   bool is_certain = false;       // a leader has found it to be down
   bool moves_by_itself = false;  // a leader is there, and failover is neither paused nor braked
-  const Obstacle* failure = nullptr;  // of the service's failover off that host, if it has failed
+  const FailoverObstacle* failure =
+      nullptr;  // of the service's failover off that host, if it has failed
 };
 // What has happened to a service on that host, will happen or is to be done; empty if nothing.
 std::string outageNote(const Inventory& inventory, const ServiceName& service,

@@ -21,7 +21,7 @@ Obstacles obstaclesFrom(const Json& list) {
     const auto* name = std::ranges::find(kObstacleNames, one.at("kind").get<std::string>());
     if (name == kObstacleNames.end()) continue;
     obstacles.push_back(
-        {.kind = static_cast<Obstacle::Kind>(name - kObstacleNames.begin()),
+        {.kind = static_cast<FailoverObstacle::Kind>(name - kObstacleNames.begin()),
          .service = one.at("service"),
          .index = one.at("index"),
          .host = one.at("host"),
@@ -33,10 +33,10 @@ Obstacles obstaclesFrom(const Json& list) {
 
 }  // namespace
 
-const Obstacle* findFailedFailover(const Obstacles& obstacles, std::string_view service,
-                                   std::string_view host, std::optional<int> index) {
-  const auto found = std::ranges::find_if(obstacles, [&](const Obstacle& one) {
-    return one.kind == Obstacle::Kind::kFailedFailover && one.service == service &&
+const FailoverObstacle* findFailedFailover(const Obstacles& obstacles, std::string_view service,
+                                           std::string_view host, std::optional<int> index) {
+  const auto found = std::ranges::find_if(obstacles, [&](const FailoverObstacle& one) {
+    return one.kind == FailoverObstacle::Kind::kFailedFailover && one.service == service &&
            one.host == host && index.value_or(one.index) == one.index;
   });
   return found == obstacles.end() ? nullptr : &*found;
@@ -57,7 +57,7 @@ Result<Obstacles> readObstacles(registry::Registers& registers, uint64_t term) {
 Result<void> writeObstacles(registry::Registers& registers, uint64_t term, Obstacles obstacles) {
   obstacles.resize(std::min(obstacles.size(), kMostObstacles));
   Json list = Json::array();
-  for (const Obstacle& one : obstacles)
+  for (const FailoverObstacle& one : obstacles)
     list.push_back({{"kind", kObstacleNames.at(static_cast<size_t>(one.kind))},
                     {"service", one.service},
                     {"index", one.index},

@@ -13,7 +13,7 @@ namespace cctl::ops {
 
 constexpr char kObstaclesKey[] = "obstacles";
 
-struct Obstacle {
+struct FailoverObstacle {
   enum class Kind {
     kFailedFailover,  // of the instance `index`, which is still placed on `host`
     kMissingSpec,     // no reachable host has the deployed spec
@@ -26,14 +26,14 @@ struct Obstacle {
   std::string host{};
   std::string why{};
   WallTime since{};
-  bool operator==(const Obstacle&) const = default;
+  bool operator==(const FailoverObstacle&) const = default;
 };
-using Obstacles = std::vector<Obstacle>;
+using Obstacles = std::vector<FailoverObstacle>;
 
 // Null unless the failover of such an instance off this host has failed. Without an index, any
 // instance of the service counts.
-const Obstacle* findFailedFailover(const Obstacles& obstacles, std::string_view service,
-                                   std::string_view host, std::optional<int> index = {});
+const FailoverObstacle* findFailedFailover(const Obstacles& obstacles, std::string_view service,
+                                           std::string_view host, std::optional<int> index = {});
 
 // Empty unless the leader of this term has stored them.
 [[nodiscard]] Result<Obstacles> readObstacles(registry::Registers& registers, uint64_t term);

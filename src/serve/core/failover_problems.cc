@@ -24,9 +24,9 @@ bool awaitsItsHosts(const ClusterSummary& summary, const ServiceName& name) {
 }  // namespace
 
 ClusterProblems failoverProblemsOf(const ClusterSummary& summary, const ServiceName& name) {
-  using Kind = ops::Obstacle::Kind;
+  using Kind = ops::FailoverObstacle::Kind;
   ClusterProblems problems;
-  for (const ops::Obstacle& one : *summary.snapshot->obstacles) {
+  for (const ops::FailoverObstacle& one : *summary.snapshot->obstacles) {
     if (one.service != name.str()) continue;
     const auto add = [&](std::string_view what, NextStep next) {
       problems.push_back({.kind = ProblemKind::kFailover,

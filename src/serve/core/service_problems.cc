@@ -415,8 +415,8 @@ class ServiceProblems {
   // Of the instances that keep failing on a host that is up.
   void addFailedMoves() {
     for (ClusterProblem& one : found_)
-      if (const ops::Obstacle* failure = ops::findFailedFailover(*summary_.snapshot->obstacles,
-                                                                 name_.str(), one.host, one.index);
+      if (const ops::FailoverObstacle* failure = ops::findFailedFailover(
+              *summary_.snapshot->obstacles, name_.str(), one.host, one.index);
           failure != nullptr && one.index && one.isAboutServing())
         one.text += "; its failover has failed: " + failure->why;
   }

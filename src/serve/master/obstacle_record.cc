@@ -7,11 +7,11 @@
 
 namespace cctl::serve {
 
-void ObstacleRecord::add(ops::Obstacle obstacle) {
+void ObstacleRecord::add(ops::FailoverObstacle obstacle) {
   constexpr size_t kLongestReason = 500;
   obstacle.why = printable(obstacle.why.substr(0, obstacle.why.find('\n')), kLongestReason);
   obstacle.since = context_.runtime.clock->wall();
-  const auto subject = [](const ops::Obstacle& one) {
+  const auto subject = [](const ops::FailoverObstacle& one) {
     return std::tie(one.kind, one.service, one.index, one.host);
   };
   context_.model.updateObstacles([&](ops::Obstacles& all) {
@@ -25,9 +25,9 @@ void ObstacleRecord::add(ops::Obstacle obstacle) {
 }
 
 void ObstacleRecord::removeIf(const ServiceName& service,
-                              const std::function<bool(const ops::Obstacle&)>& has_ended) {
+                              const std::function<bool(const ops::FailoverObstacle&)>& has_ended) {
   context_.model.updateObstacles([&](ops::Obstacles& all) {
-    std::erase_if(all, [&](const ops::Obstacle& one) {
+    std::erase_if(all, [&](const ops::FailoverObstacle& one) {
       return one.service == service.str() && has_ended(one);
     });
   });

@@ -14,9 +14,9 @@ class ObstacleRecord {
   explicit ObstacleRecord(const MasterContext& context) : context_(context) {}
 
   // Replaces an obstacle of the same kind and subject, and keeps the time of that one.
-  void add(ops::Obstacle obstacle);
+  void add(ops::FailoverObstacle obstacle);
   void removeIf(const ServiceName& service,
-                const std::function<bool(const ops::Obstacle&)>& has_ended);
+                const std::function<bool(const ops::FailoverObstacle&)>& has_ended);
   // Writes or reads the register soon, and from then on at intervals.
   void share(Millis delay = Millis(0));
 

@@ -12,7 +12,7 @@ namespace {
 
 using ops::Drift;
 using ops::Wrong;
-using ObstacleKind = ops::Obstacle::Kind;
+using ObstacleKind = ops::FailoverObstacle::Kind;
 using Differences = std::vector<Drift>;
 
 constexpr Millis kFirstBackoff{2'000};
@@ -246,7 +246,7 @@ std::shared_ptr<const Manifest> Repairs::loadManifest(const ServiceName& name,
                                                                     : ObstacleKind::kUnreadableSpec;
     obstacles_.add({.kind = *lasting, .service = name.str(), .why = manifest.error().message});
   }
-  obstacles_.removeIf(name, [&](const ops::Obstacle& one) {
+  obstacles_.removeIf(name, [&](const ops::FailoverObstacle& one) {
     return one.kind != lasting &&
            (one.kind == ObstacleKind::kMissingSpec || one.kind == ObstacleKind::kUnreadableSpec);
   });
@@ -277,7 +277,7 @@ Repairs::Again Repairs::showLasting(const ServiceName& name, const Differences& 
 Repairs::Again Repairs::failOver(const std::shared_ptr<Term>& term, const ops::Snapshot& snapshot,
                                  const Differences& found, Attempts& attempts) {
   ops::RepairPolicy policy{scopeOf({Wrong::kLost, Wrong::kGivenUp}), "failover"};
-  obstacles_.removeIf(snapshot.service, [&](const ops::Obstacle& one) {
+  obstacles_.removeIf(snapshot.service, [&](const ops::FailoverObstacle& one) {
     return one.kind == ObstacleKind::kFailedFailover &&
            std::ranges::none_of(found, [&](const Drift& lasting) {
              return policy.scope.kinds.contains(lasting.kind) && lasting.id.index == one.index &&
@@ -371,7 +371,7 @@ void Repairs::recordStaging(const ServiceName& name, const std::vector<HostName>
   for (const HostName& host : candidates) {
     if (!failed.contains(host)) {
       attempts.failed_staging.erase(host);
-      obstacles_.removeIf(name, [&](const ops::Obstacle& one) {
+      obstacles_.removeIf(name, [&](const ops::FailoverObstacle& one) {
         return one.kind == ObstacleKind::kUnstaged && one.host == host.str();
       });
     } else if (!attempts.failed_staging.insert(host).second) {

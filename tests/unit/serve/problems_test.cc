@@ -329,7 +329,7 @@ TEST_CASE_FIXTURE(ThreeInstances, "a service of which nothing serves is a proble
 }
 
 TEST_CASE_FIXTURE(ThreeInstances, "what would prevent a failover is a problem") {
-  using Kind = ops::Obstacle::Kind;
+  using Kind = ops::FailoverObstacle::Kind;
   const auto with = [&](Kind kind, const char* host) {
     cluster.model().updateObstacles([&](ops::Obstacles& all) {
       all = {{.kind = kind, .service = "web", .index = 1, .host = host, .why = "the reason"}};
