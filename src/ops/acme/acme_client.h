@@ -1,4 +1,14 @@
-// An ACME client (RFC 8555) for HTTP-01. The proxies answer the challenges by themselves.
+// An ACME client (RFC 8555) for HTTP-01. This folder knows nothing of the cluster;
+// ingress/certificate_orders.h decides when to order, and stores the result.
+//
+// A certificate is obtained in this order:
+// 1. Register the account's key, or find its account.
+// 2. Place an order for one host name. The caller records it, so that a successor can complete it.
+// 3. Accept each challenge. The proxies answer them by themselves, from the thumbprint of the
+//    account's key, so nothing is sent to a host for an order.
+// 4. Send the signing request, and fetch the chain.
+//
+// keys.h has the keys, signatures and certificates, all as PEM text. No error quotes a key.
 #pragma once
 
 #include <functional>

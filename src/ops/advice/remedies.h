@@ -1,6 +1,16 @@
-// The one source of recovery advice, and its printer. Pure. Each remedy can be repeated: a second
-// operator who follows it after the first does no harm. This file has the remedies that depend on
-// the state of a service; remedies_fixed.h and remedies_host.h have the others.
+// The one source of recovery advice, and its printer. Pure.
+//
+// A *remedy* is what an operator can do about a problem: a purpose and a command (next_step.h). A
+// *refusal* is a reason against a change, found before anything has changed; refusals.h collects
+// them, so that one error lists them all.
+//
+// 1. Code elsewhere states facts, and asks here for the advice. So `deploy`, `status`, alerts and
+//    the dashboard advise the same. tests/check_ops.py keeps commands out of the other texts.
+// 2. Each remedy can be repeated: a second operator who follows it after the first does no harm.
+// 3. The remedy that leads out of an outage comes first.
+//
+// This file has the remedies that depend on the state of a service. remedies_fixed.h has those that
+// depend only on their subject, and doctor/remedies_host.h those for a host.
 #pragma once
 
 #include "ops/advice/next_step.h"

@@ -1,5 +1,18 @@
-// Stages a release on hosts: checks each host, and sends the release, its signatures and the spec
-// as far as the host lacks them. Nothing that runs is affected.
+// Stages a release on hosts. Nothing that runs is affected, so a command stages before it locks.
+//
+// A *release* is the immutable files of one version, identified by a digest. A *spec* is the
+// manifest and the templates with which it was deployed, also identified by a digest. The registry
+// holds only the digests, and the hosts hold the content.
+//
+// 1. Find the release: in the local store, or else on a host (release_source.h).
+// 2. Check what needs no host (preflight.h), and then each host (host_check.h).
+// 3. Fix the version's digest in the registry. From then on, the version never means other files.
+// 4. Send each host what it lacks of the release, its signatures and the spec (push.h). The files
+//    travel as a compressed *pack*, and the leader can copy them between hosts (leader_copy.h).
+// 5. After the deploy, keep spare copies of the spec (spare_specs.h), and remove old releases
+//    (retention.h).
+//
+// A release that a CI job uploads to a master comes in through admission.h.
 #pragma once
 
 #include <string>

@@ -1,4 +1,16 @@
 // What a backup covers, and how a snapshot comes back. Pure.
+//
+// A *snapshot* here is one backup of one stateful instance in a restic repository. It has the files
+// of the data directory, or the output of the manifest's `dump`.
+//
+// 1. Only hosts run restic, and the shim starts the scheduled backups itself. A command only asks
+//    for one, or for a restore (backups.h).
+// 2. Each snapshot is tagged with the cluster's random ID, because two clusters may have the same
+//    name (backup_origin.h).
+// 3. A restore is a move whose data comes from a snapshot. commands/backup.h carries it out.
+// 4. A migration does not queue behind a dump (dump_wait.h).
+//
+// docs/internals/backups.md has the tags and the steps on a host.
 #pragma once
 
 #include "model/config/inventory.h"

@@ -1,4 +1,25 @@
 // The result of `resolve`: what a command wants, in terms that do not name the command.
+//
+// `deploy`, `apply`, `rollback`, moves and `serve --install` pass through the five stages of this
+// folder, and differ only in the first.
+//
+//   resolve     Wanted     each service's spec, release, values and placement rule. Only this stage
+//                          knows the command and the sources of releases.
+//   observe     Seen       registers, placements, plans and the hosts' answers. It changes nothing.
+//                          It places and plans first, because further questions depend on the plan.
+//   decide      Proposal   groups of plans, with refusals and warnings. Pure. decide_checks.cc has
+//                          one row for each check. An empty proposal is the only "nothing to do".
+//   carry_out   outcomes   For each group: push, lock, observe, decide again within what was
+//                          approved, execute, and send its files to the masters.
+//   finish                 Once for each command, also after a failure: record the checkout, update
+//                          the masters and the hosts, and report on the ingress.
+//
+// A *group* is services that succeed or roll back together, such as the processes of an
+// application. A command with several groups decides on all of them before the first. With one
+// group, the decision under the lock comes before the first change anyway, so it only places before
+// the lock.
+//
+// `plan` and dry runs print the proposal. They install, push and lock nothing.
 #pragma once
 
 #include "ops/artifacts/push.h"

@@ -1,6 +1,17 @@
-// Keeps an outdated checkout from undoing a colleague's change in passing. A file or a secret that
-// the cluster has superseded is restored only by a command that is about it, which says so. A
-// master has no checkout, so nothing is outdated there.
+// Keeps an outdated checkout from undoing a colleague's change in passing.
+//
+// A manifest has three copies: an operator's *checkout*, the masters' bundle, and the deployed
+// spec. The registry has keyed digests of the current and the earlier contents of each file. A
+// content that was current once, and has been replaced since, is *superseded*.
+//
+// 1. Outside a rollout, the deployed spec wins (plan/targets.h).
+// 2. A superseded file or secret is restored only by a command that is about it, which says so.
+// 3. The checkout's git history tells an outdated file from a revert (unseen_changes.h).
+// 4. A master has no checkout. Its bundle wins, unless the deployed settings are newer
+//    (settings_marks.h), or a CI job sends its own (job_settings.h).
+//
+// checkoutApplies() is asked at each use, because a colleague can supersede a file while a command
+// waits. docs/team.md has the rules as users see them.
 #pragma once
 
 #include <map>

@@ -1,4 +1,20 @@
-// What is known of one service at one moment: the input of every decision in ops/plan.
+// What is known of one service at one moment. It is the input of every decision in ops/serving and
+// ops/plan, so those need neither the registry nor a host.
+//
+// A snapshot has three sources, which may disagree:
+//   desired     what the registry says should run, and where
+//   published   the endpoints that clients get
+//   hosts       the generations that each shim reports
+//
+// A host is in one of three states. It is in `hosts` if it has answered, and in `failed` if it was
+// connected but did not answer. If it is in neither, it was not reached or not asked. Nothing
+// follows from silence: only `lost`, the leader's verdict, says that a host runs nothing.
+//
+// A command takes a snapshot with core/observe.h, and a master makes one from its model. Only a
+// master knows `lost`, `holds` and `lapses`. `details` costs further requests, so it has only the
+// parts that the caller has asked engine/observe_details.h for.
+//
+// A snapshot is never updated. Take a new one after a change or a wait.
 #pragma once
 
 #include <map>

@@ -1,4 +1,15 @@
-// What `doctor` finds on a host or in the registry.
+// What `doctor` finds on a host or in the registry. `status` reports the problems of services; this
+// folder has those that a host would cause later, such as a full disk or a missing boot hook.
+//
+// 1. queries/doctor.h asks each host for its facts. container_trial.h also starts a container
+//    there.
+// 2. Pure functions turn the facts into findings, each with a kind from this file
+//    (distribution_findings.h, port_overlaps.h).
+// 3. remedies_host.h gives each kind its advice.
+// 4. The command line words them.
+//
+// `doctor` repairs nothing. A new finding is a new kind here, the function that finds it, and its
+// remedy.
 #pragma once
 
 #include "base/result.h"

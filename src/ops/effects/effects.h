@@ -1,5 +1,17 @@
-// The only code that changes instances on hosts or writes endpoints. tests/check_layers.py enforces
-// that. Every request carries the token of the lease that this was built from.
+// The only code that changes instances on hosts, or writes endpoints and `desired/S`.
+// tests/check_ops.py enforces that.
+//
+// 1. Effects is built from a lease, and sends its fencing token with every request. A shim refuses
+//    a token that is lower than one it has seen, so a command that has lost its lock changes
+//    nothing.
+// 2. A caller without a lease must name its reason (Unfenced).
+// 3. Only the executor's steps change an instance or an endpoint. They get their Effects from the
+//    constant Execution (execution.h).
+// 4. Endpoints are written to the registry first, and then pushed to the hosts (name_push.h). A
+//    host gets a patch if it has an earlier list (encoded_endpoints.h).
+// 5. A host that has missed a push gets it from a master, or from the next command.
+//
+// host_settings.h pushes what belongs to no service: alerts and views.
 #pragma once
 
 #include "ops/core/operation.h"

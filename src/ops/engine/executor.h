@@ -1,4 +1,23 @@
 // Carries out plans. Commands and the reconciler both use it.
+//
+// A plan is a list of *waves*, and a wave a list of *steps* for one batch of instances. A
+// start-first wave starts, observes, publishes, withdraws, drains, stops and removes. A stop-first
+// wave withdraws, drains and stops before it starts.
+//
+// 1. There is one function for each kind of step (steps.h). It reads the constant Execution and the
+//    Progress, acts through Effects, and returns its results. Only the executor adds those to the
+//    Progress.
+// 2. An instance that fails is skipped by later steps. Within the failure budget, it is rolled back
+//    alone, and the plan goes on.
+// 3. Beyond the budget, the plan ends. Its undo is a plan too, made from the Progress.
+// 4. An undo keeps a new instance that serves if the one that it replaced was down.
+// 5. Endpoints are written, pushed to the hosts, and given to dependent services, in that order. If
+//    a working dependent instance fails with them, the rollout is undone (dependants.h).
+// 6. A *handover* moves a stateful instance or a job. Its point of no return is the write of the
+//    new host to `desired/S`. Before that write, an undo restarts the source; after it, the source
+//    is an orphan. Both shims have a durable mark meanwhile, so neither starts the instance by
+//    itself.
+// 7. Instances are removed from hosts last, and that is never undone.
 #pragma once
 
 #include "ops/effects/execution.h"

@@ -1,5 +1,28 @@
-// The reconciler: compares a service with its desired state, and repairs what differs. The leader,
-// `sync`, and the start and the end of every command call it. Only their policies differ.
+// The reconciler: compares a service with its desired state, and repairs what differs.
+//
+// The rule is "converge or report". Once a leader and a quorum have been stable for a minute,
+// either the cluster matches the desired state, or a current problem names the difference and the
+// command that resolves it. Without a master, that holds after `sync`.
+//
+// It takes the service's ordinary lock, except for health, and never breaks a live one. Then it
+// observes again and again, and each time repairs the first stage that has work:
+//   record    stops, starts and moves that the registry lacks; ready instances
+//   stop      orphans and stopped instances, after a withdrawal and a drain
+//   move      lost instances (replacements.h)
+//   start     waiting, missing and outdated instances (instance_repair.h)
+//   close     an interrupted rollout that has left nothing behind
+//   publish   the health of endpoints
+//   stage     releases, specs and secrets on failover candidates
+//   follow    dependent services that have old endpoints (rendering_repair.h)
+//
+// Only the callers' policies differ:
+//   the leader                   all but a changed address; only it declares instances lost
+//   `sync`                       all but moves
+//   the start of a transaction   records and publishes
+//   the end of a command         health and endpoints, and what interrupted operations have left
+//
+// The registry may be the outdated side, after a forced recovery or a restored backup. So a repair
+// that removes or replaces something needs a record that it is due, or a replacement that serves.
 #pragma once
 
 #include "ops/engine/change.h"

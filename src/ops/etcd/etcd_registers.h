@@ -1,4 +1,14 @@
-// The registers of a cluster, stored in etcd under a key prefix (docs/etcd.md).
+// The registers of a cluster, stored in etcd under a key prefix (docs/internals/etcd.md).
+//
+// The registry has two *engines*: the built-in one, which the shims of `registry.hosts` decide, and
+// etcd. Both implement Registers, so no other folder knows which one is in use.
+//
+// 1. Each register is one key, and a compare-and-set is one transaction.
+// 2. etcd_client.h calls the JSON gateway, logs in, and fails over between endpoints.
+// 3. etcd_watch.h reports changes to a master as they happen.
+// 4. At most one engine accepts writes. A migration seals its source, copies, and then opens its
+//    target (registry_migration.h). Each step can be repeated.
+// 5. A migration overwrites only data from which its source descends (migration_checks.h).
 #pragma once
 
 #include <functional>

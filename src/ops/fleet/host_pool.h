@@ -1,4 +1,18 @@
-// The hosts as operations see them. Fleet reaches them over SSH; the simulator fakes them.
+// The hosts as operations see them. This folder connects to shims, and knows nothing of services.
+//
+// A HostPool gives a request a way to a host's shim. Fleet is the real one, over SSH. The simulator
+// has its own, and also replaces Runtime, which supplies time and concurrency.
+//
+// A connection is made in this order:
+// 1. Log in over SSH (connect_errors.h words the failures).
+// 2. Install or upgrade the shim (shim_install.h). A dry run installs nothing, and absent_shim.h
+//    answers for a host without a shim as a new shim would.
+// 3. Refuse a host that belongs to another cluster (other_cluster.h).
+// 4. Find the address at which clients reach the host (address_to_publish.h).
+//
+// Hosts connect in the background, many at a time, and code waits only for those that it needs. A
+// failing host is data: forty hosts give forty results. An operation prints nothing; it emits the
+// events of event.h.
 #pragma once
 
 #include <functional>

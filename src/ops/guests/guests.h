@@ -1,11 +1,15 @@
 // Who owns data, and what follows for the services that share it. Pure.
 //
-// 1. A data directory has one owner: a stateful instance. Only it is backed up, restored and moved.
-// 2. A guest names a service with `data_of`. It uses the directory and the host of instance 0.
+// 1. A data directory has one *owner*: a stateful instance. The register `data/S` names its host.
+//    Only the owner is backed up, restored and moved.
+// 2. A *guest* names a service with `data_of`. It uses the directory and the host of instance 0.
 // 3. A command stops the guests before it changes or copies the data, and starts them afterwards
-//    (data_change.h). The owner's host also keeps them down meanwhile (shim/supervise/guests).
-// 4. A guest that is placed apart from its owner is a difference, which the reconciler repairs.
+//    (data_change.h has the order). The owner's host also keeps them down meanwhile
+//    (shim/supervise/guests).
+// 4. A guest that is placed apart from its owner is drift, which the reconciler repairs.
 // 5. Any other service that mounts the directory by its path cannot follow, so it blocks a move.
+//
+// data/data_loss.h has the rules for the data itself.
 #pragma once
 
 #include <optional>

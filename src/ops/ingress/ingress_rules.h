@@ -1,4 +1,20 @@
 // What the proxies serve, and when a certificate is ordered. Pure.
+//
+// The *ingress* is the generated service `clusterctl-ingress`. Its manifest only starts HAProxy,
+// and the shim writes the config from a *table* of routes and certificates. The *keepers* of that
+// table are the ingress hosts and the masters' hosts.
+//
+// A route takes this path. The leader does all of it, or else `apply` and `sync` do.
+//   record   deployed_routes.h      the deployed specs give the register `ingress`
+//   push     ingress_hosts.h        the secrets, and then the table, go to the keepers
+//   apply    shim/ingress           files and runtime commands; a reload only for new routes
+//   order    certificate_orders.h   under a lock; an order is recorded first
+//
+// A key is stored on hosts, under its digest, before the register names it.
+//
+// The shim reads HAProxy's counters for each route and endpoint (proxy_counts.h). From those,
+// answer_verdict.h decides whether the new instances of a rollout are worse than the old ones, and
+// route_errors.h, outliers.h and peaks.h find the problems that `status` and alerts report.
 #pragma once
 
 #include "ops/ingress/ingress_record.h"

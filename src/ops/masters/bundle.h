@@ -1,5 +1,16 @@
-// The inventory bundle: all that an installed master needs besides its own key. It holds the names
-// of secret sources, but the only value among them is the password for etcd.
+// The inventory *bundle*: all that an installed master needs besides its own key. It holds the
+// names of secret sources, but the only value among them is the password for etcd.
+//
+// This folder is the commands' side of the installed masters; src/serve is the master itself. They
+// run as a built-in service (master_release.h), and have no checkout. So each changing command
+// keeps them supplied, in this order (checkout_push.h):
+// 1. Record the files of the checkout that have taken effect.
+// 2. Merge those into the bundle (bundle_merge.h). Other services keep what they have.
+// 3. Send the bundle, and name it in the register `masters` (bundle_push.h).
+// 4. Authorize the masters' keys on new hosts (authorized_keys.h).
+//
+// An outdated checkout cannot weaken `sign_off` (sign_off_guard.h), and an older master never gets
+// a key that it would reject.
 #pragma once
 
 #include <map>

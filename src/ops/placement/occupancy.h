@@ -1,4 +1,14 @@
-// A command's side of placement: reads what the hosts carry, and reports what the rules have found.
+// A command's side of placement. model/place/rules.h has the rules; this folder supplies their
+// facts, and reports what they have found.
+//
+// *Occupancy* is what each host carries: its instances, their limits and their fixed ports.
+//
+// 1. Read the placements of all services from the registry (this file).
+// 2. Add the size of each host (host_sizes.h) and the state of its disk (host_load.h).
+// 3. Place the instances by the rules. Those that have a place keep it.
+// 4. Ask the hosts what the new placement would do to the instances that run (placement_risks.h).
+//
+// scaling.h decides how the number of instances changes, and which of them go when it falls.
 #pragma once
 
 #include <set>

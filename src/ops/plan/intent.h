@@ -1,4 +1,20 @@
-// What a command wants of one service, and the plan that follows from it. Pure.
+// What a command wants of one service, and the plan that follows from it. The whole folder is pure.
+//
+// Work has two sources, and both give the executor a Plan, which is waves of steps as data.
+//
+// A command states an *intent*, whose plan can be undone:
+// 1. planIntent() turns a Snapshot and an Intent into a Planned.
+// 2. The executor notes what it has done in a Progress (progress.h).
+// 3. Beyond the failure budget, planUndo() gives the steps back. recovery_budget.h has the budget
+//    of a rollback, and of a deploy during an outage.
+// 4. outcomeOf() says how the plan has ended, and desired_edits.h what is then recorded.
+//
+// The reconciler repairs *drift*, a difference between the desired state and the observed one:
+// 1. find_drift.h is the only definition of what is wrong.
+// 2. repair_plan.h selects the drift that is due, and that the caller's policy allows.
+//
+// Whatever starts an instance outside a rollout asks targets.h what it is to run. recovery.h is
+// about the remains of an interrupted command, and tasks.h about several services in one command.
 #pragma once
 
 #include "ops/core/host_errors.h"

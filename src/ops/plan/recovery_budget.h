@@ -6,9 +6,8 @@
 // 1. It goes on past an instance that fails, and past a host that is lost.
 // 2. It gives up once the program has failed on two hosts, and on more hosts than it serves on. An
 //    instance that was down before does not count, because its host may be the cause.
-// 3. It also gives up if the program serves nowhere in the end. Otherwise its version is recorded
-// as
-//    deployed and good, so that a failover uses it.
+// 3. It also gives up if the program serves nowhere in the end. Otherwise its version is
+//    recorded as deployed and good, so that a failover uses it.
 #pragma once
 
 #include <span>

@@ -1,5 +1,14 @@
-// Checks that new instances accept connections at the address that will be published. Health
-// probes use loopback, so they also pass for a program that listens only there.
+// Checks that new instances accept connections at the address that will be published. Health probes
+// use loopback, so they also pass for a program that listens only there.
+//
+// This folder asks who can reach a port. A rollout asks in this order:
+// 1. While an instance starts: where does it listen? (port_watch.h) If that differs from the
+//    manifest, port_hint.h explains why it does not become ready.
+// 2. Before it is published: does its published address accept a connection? (this file)
+// 3. Does it listen on more addresses than it should, or on fewer? (exposure.h)
+// 4. After the rollout: can the operator's machine reach the ports for visitors? (outside_check.h)
+//
+// firewall_advice.h finds the command that would open a port. Nothing here changes a firewall.
 #pragma once
 
 #include <map>

@@ -1,4 +1,15 @@
-// Services as they were deployed. An edit of a manifest counts only once it is deployed.
+// Services as they were deployed. This folder collects the inputs of config files; the templates
+// are rendered in model/render.
+//
+// An edit of a manifest counts only once it is deployed. So a restart, a failover or a change of
+// endpoints renders an instance from these inputs:
+// 1. the deployed spec, which the hosts keep (this file);
+// 2. the variables and secrets that it was deployed with, and its peers (render_context.h);
+// 3. today's endpoints of the services that it needs (renderings.h).
+//
+// as_written.h says whether the result equals what the checkout would give. stand_ins.h puts the
+// deployed spec in the place of a manifest that has errors. container_assets.h and
+// container_network.h choose what a container's manifest leaves open.
 #pragma once
 
 #include "ops/core/render.h"

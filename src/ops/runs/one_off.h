@@ -1,4 +1,14 @@
 // Runs a command on a host with a service's release, user, environment and config.
+//
+// A *run* is a process that is meant to end. This folder handles three kinds:
+//   one-off command   `run`, and a manifest's `check`. It ends with its connection.
+//   deploy hook       `pre_deploy` and `post_deploy` (deploy_hooks.h). It outlives its connection.
+//   run of a job      The shim starts it on schedule (job_runs.h).
+//
+// 1. A hook runs once for each new version, under the service's lock. It is recorded before it
+//    starts, so the next command waits for it, and does not start a second one.
+// 2. A plan that would disturb a run says so first (work_in_progress.h).
+// 3. A job's run may finish before the job is stopped.
 #pragma once
 
 #include <functional>

@@ -1,5 +1,16 @@
-// The values of {{secret.NAME}}: read from their sources, and kept on hosts so that commands
-// without access to a source can render the service too.
+// The values of {{secret.NAME}}, and of the variables that a service was deployed with.
+//
+// A secret has a *source* on the operator's machine, such as a file or a command. A few hosts, the
+// *keepers*, store its deployed value. So a master, or a colleague without access to the source,
+// can render the service too. The registry names the keepers, and holds no value.
+//
+// A value takes this path:
+// 1. A deploy reads it from its source (secret_reader.h). A master never does.
+// 2. The rollout *stages* it on the keepers, beside the working value (value_keepers.h).
+// 3. The commit makes it the working value. After an undo, the earlier value still works.
+// 4. Every other command, and failover, reads it back from a keeper (kept_values.h).
+//
+// A colleague's newer value stays; change/rotated_secrets.h checks that.
 #pragma once
 
 #include <set>

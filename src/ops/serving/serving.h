@@ -1,8 +1,19 @@
 // Says whether an instance serves. Plans, rollouts, the master, `status`, the metrics and the
-// dashboard all ask here. Pure.
+// dashboard all ask here. The whole folder is pure; ops/serving_checks asks the hosts.
 //
-// An instance serves if it is published as ready, the generation behind that endpoint is ready, and
-// it has no lapse of its repeated readiness check. A job is never published, so it never serves.
+// An instance *serves* if it is published as ready, the generation behind that endpoint is ready,
+// and it has no *lapse*, which is a failure of its repeated readiness check. A job is never
+// published, so it never serves. An instance is *wanted* unless an operator has stopped or drained
+// it, and *down* if it is wanted and gets no clients. In an *outage*, instances are wanted and none
+// serves.
+//
+// The questions build on each other:
+// 1. standing.h: does this instance work, and what does an operator want for it?
+// 2. availability.h: may these instances go, and in which order? A *dip* is the time during which
+//    they are gone.
+// 3. replica_members.h and joint_turn.h: the same for a service with a primary.
+// 4. withdrawals.h: which ready instances should get no clients?
+// 5. drain_time.h: how long may the clients of an instance take to leave?
 #pragma once
 
 #include <set>

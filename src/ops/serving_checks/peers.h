@@ -1,6 +1,17 @@
-// Asks the hosts whether a service can spare instances now. ops/serving/availability.h has the
-// rules. An instance whose host does not answer counts as serving if another host can connect to
-// it.
+// Asks the hosts whether a service can spare instances now. ops/serving has the rules. This folder
+// gathers the facts for them, because those change while a plan runs.
+//
+// Before a plan, a command checks:
+// 1. that no client would be cut off from the service (stranded_clients.h);
+// 2. that each dependent service keeps its `upgrade.min_serving` (dependent_minimum.h);
+// 3. that each host has the space for a new generation (full_hosts.h).
+//
+// While a plan or its undo runs, the executor checks:
+// 4. before each withdrawal and after each drain, that enough other instances serve (this file). An
+//    instance whose host does not answer counts as serving if another host can connect to it;
+// 5. before each wave, the roles in a replica set (replica_set.h);
+// 6. before each stop, that no proxy's view still sends clients there (view_checks.h);
+// 7. after a start or a reload, that the instance stays ready (lapses.h, reload_checks.h).
 #pragma once
 
 #include "ops/effects/execution.h"
