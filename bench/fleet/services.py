@@ -56,12 +56,12 @@ class Services:
                    f"service: {service}\nplace: {{group: all, count: {count}}}\n{COMMON_KEYS}"
                    'env: {LEVEL: "{{vars.level}}"}\n')
 
-    def add_release(self, service: str, program: str) -> None:
-        source = self.hosts.directory / "sources" / service
+    def add_release(self, service: str, program: str, version: str = "1") -> None:
+        source = self.hosts.directory / "sources" / service / version
         (source / "bin").mkdir(parents=True)
         (source / "bin/run").write_text(program)
         (source / "bin/run").chmod(0o755)
-        self.hosts.output("release", "add", service, "1", str(source))
+        self.hosts.output("release", "add", service, version, str(source))
 
     def seconds(self, *words: str) -> float:
         return self.hosts.measure(self.hosts.clusterctl(*words)).wall

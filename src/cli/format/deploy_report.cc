@@ -52,8 +52,9 @@ Json deployJson(const ops::DeployRequest& request, const ops::DeployOutcome& out
   return json;
 }
 
-std::string servingNow(const std::map<Version, size_t>& serving) {
-  if (serving.empty()) return "no instance serves";
+std::string servingNow(const ops::DeployOutcome& outcome) {
+  const std::map<Version, size_t>& serving = *outcome.serving;
+  if (serving.empty()) return fmt::format("no instance of {} serves", outcome.service);
   std::vector<std::string> parts;
   for (const auto& [version, count] : serving)
     parts.push_back(fmt::format("{} {} {}", counted(count, "instance"),
@@ -66,7 +67,7 @@ std::string asBefore(const ops::DeployOutcome& outcome) {
   const std::string& before = outcome.previous_version;
   if (before.empty()) return "nothing of it runs, as before";
   if (outcome.serving && !outcome.serving->contains(Version(before)))
-    return "the change is undone, and " + servingNow(*outcome.serving);
+    return "the change is undone, and " + servingNow(outcome);
   std::string others;
   const auto& observed = outcome.planned.observed;
   const auto runs_before = [&](const InstanceId& id) {
@@ -141,7 +142,7 @@ std::string deployResult(const ops::DeployRequest& request, const ops::DeployOut
       return fmt::format(
           "{}: NOT rolled back: {}\n"
           "{}see 'clusterctl status {}'\n",
-          what, outcome.error->message, outcome.serving ? servingNow(*outcome.serving) + "; " : "",
+          what, outcome.error->message, outcome.serving ? servingNow(outcome) + "; " : "",
           request.service);
   }
 }
@@ -187,6 +188,9 @@ std::string nextStepText(const ops::DeployRequest& request, const ops::DeployOut
   const ops::InstanceFailure& first =
       *std::ranges::min_element(outcome.failures, {}, &ops::InstanceFailure::unreachable);
   if (first.unreachable) return fmt::format("next: clusterctl doctor --limit {}\n", first.host);
+  if (first.cause.code == Code::kNoSpace && outcome.plan.is_recovery)
+    return fmt::format("next: make room on {}{}\n", first.host,
+                       outcome.error ? "" : ", and then run 'clusterctl sync'");
   // A new instance that failed is removed with its log. The evidence has a copy.
   const bool has_log = std::ranges::any_of(
       outcome.planned.observed,

@@ -80,8 +80,9 @@ void addOtherWork(const WantedService& wanted, const SeenPlan& seen, ServicePlan
       seen.values.is_changed || seen.values.is_lacking ||
       (!plan.skipped.empty() && seen.values.revision != deployedTarget(desired).values);
   plan.edited =
-      plan.unfinished.empty() && (isMisrecorded(plan, seen.planned.snapshot) ||
-                                  seen.planned.intent.setting.digest() != desired.spec_digest);
+      plan.unfinished.empty() &&
+      ((seen.planned.intent.unfit.empty() && isMisrecorded(plan, seen.planned.snapshot)) ||
+       seen.planned.intent.setting.digest() != desired.spec_digest);
 }
 
 void addPlan(const WantedService& wanted, const SeenPlan& seen, const IngressRecord& ingress,

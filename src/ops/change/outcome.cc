@@ -92,10 +92,13 @@ DeployOutcome combineOutcomes(const DeployOutcomes& outcomes) {
     all.ready += one.ready;
     all.canary_waits |= one.canary_waits;
     if (all.unfinished.empty()) all.unfinished = one.unfinished;
-    if (one.serving && one.serving->empty() && !one.plan.empty()) all.serving = one.serving;
+    const bool is_down = one.serving && one.serving->empty() && !one.plan.empty();
+    if (is_down || severityOf(one.error) > severityOf(all.error)) {
+      all.service = one.service;
+      all.serving = one.serving;
+    }
     if (severityOf(one.error) <= severityOf(all.error)) continue;
     all.error = one.error;
-    all.serving = one.serving;
     all.unrecorded = one.unrecorded;
     all.interrupted_as_before = one.interrupted_as_before;
   }

@@ -70,8 +70,12 @@ Result<void> compareInstances(Operation& operation, const Intent& intent,
 
 // A full host usually has the earlier release, so no push has failed there. Stopping its instances
 // first would still lose them. checkMayLeaveOut() refuses a rollout that may not go on without it.
+// Such a rollout loses nothing by a reload, so that is simply tried.
 void leaveOutFullHosts(Operation& operation, Planned& planned) {
-  const HostErrors full = findFullHosts(operation, planned.snapshot, hostsToChange(planned));
+  const bool may_go_on = planned.plan.is_recovery || planned.intent.skips_unfit;
+  const HostErrors full =
+      findFullHosts(operation, planned.snapshot,
+                    may_go_on ? hostsToChange(planned) : hostsOf(itemsOf<StartStep>(planned.plan)));
   if (!full.empty() && hasOtherHost(planned.intent, planned.snapshot.desired, full))
     leaveOut(full, planned);
 }
@@ -351,6 +355,8 @@ Result<std::vector<PlanOutcome>> executeAndCommit(Operation& operation, const Ch
   }
   for (size_t i = 0; i + 1 < begun.size() && std::ranges::none_of(begun, hasEndedEarly); ++i)
     verifyStarted(runs[i], begun[i]);
+  for (size_t i = 0; i < begun.size() && std::ranges::none_of(begun, hasEndedEarly); ++i)
+    begun[i].error = whyProcessIsBlamed(begun, i, runs[i].limits);
   for (size_t i = 0; i < begun.size(); ++i)
     if (begun[i].error && undoesEverything(begun[i], runs[i].limits)) cause = begun[i].error;
   for (size_t i = 0; i < begun.size() && std::ranges::none_of(begun, hasEndedEarly); ++i)

@@ -56,15 +56,21 @@ FollowProgress beginFollowing(const Execution& run, const Snapshot& snapshot) {
   const OnChange action = renderings.reaction.action;
   const Why why = renderings.reaction.why;
   FollowProgress progress{.cleared = renderings.accepting};
+  std::vector<StaleInstance> stopped;
   std::vector<StaleInstance> only_files;
   for (const StaleInstance& one : renderings.stale) {
     progress.behind.insert(one.id);
     if (staysStopped(snapshot, one.place()))
-      only_files.push_back(one);
+      stopped.push_back(one);
     else if (!renderings.is_postponed)
       (action == OnChange::kNone ? only_files : progress.pending).push_back(one);
   }
   progress.result = runBatch(run, snapshot, OnChange::kNone, only_files, progress);
+  // A stopped instance has no clients, so its full disk must not undo the other service's change.
+  const Result<void> written = runBatch(run, snapshot, OnChange::kNone, stopped, progress);
+  if (!written && sparesOthers(why, progress.result) &&
+      (why != Why::kProposed || written.error().code != Code::kNoSpace))
+    progress.result = written;
   if (sparesOthers(why, progress.result) && renderings.refusal)
     progress.result = fail(*renderings.refusal);
   if (!sparesOthers(why, progress.result)) progress.pending.clear();

@@ -48,7 +48,8 @@ Remedies adviseOnFailures(const Planned& planned, const Snapshot& now,
   constexpr size_t kMostRemedies = 4;
   std::map<HostName, Placement> by_host;
   for (const InstanceFailure& one : failures)
-    if (!one.unreachable && !one.is_renewed) by_host[one.host].push_back({one.id, one.host});
+    if (!one.unreachable && !one.is_renewed && one.cause.code != Code::kCancelled)
+      by_host[one.host].push_back({one.id, one.host});
   Remedies steps;
   if (planned.intent.isMove() || by_host.empty()) return steps;
   if (is_recorded || by_host.size() == 1)

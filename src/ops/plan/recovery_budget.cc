@@ -54,6 +54,24 @@ std::optional<Error> whyGivingUp(const Progress& progress, const RecoveryBudget&
   return std::nullopt;
 }
 
+std::optional<Error> whyProcessIsBlamed(std::span<const Progress> parts, size_t index,
+                                        const Limits& limits) {
+  const std::vector<InstanceFailure>& failures = parts[index].results.failures;
+  if (!limits.recovery || failures.empty() || failures.front().unreachable ||
+      servesAnywhere(parts[index], *limits.recovery))
+    return std::nullopt;
+  const HostName& host = failures.front().host;
+  bool is_host_good = false;
+  for (const Progress& other : parts) {
+    if (&other == &parts[index]) continue;
+    if (std::ranges::count(other.results.failures, host, &InstanceFailure::host) > 0)
+      return std::nullopt;
+    is_host_good |= hostsThatServe(other, {}).contains(host);
+  }
+  if (!is_host_good && limits.is_rollback) return std::nullopt;
+  return Error{Code::kFailed, failures.front().text()};
+}
+
 bool servesAnywhere(const Progress& progress, const RecoveryBudget& budget) {
   return !hostsThatServe(progress, budget).empty();
 }

@@ -8,6 +8,9 @@
 //    instance that was down before does not count, because its host may be the cause.
 // 3. It also gives up if the program serves nowhere in the end. Otherwise its version is
 //    recorded as deployed and good, so that a failover uses it.
+// 4. A process of an application that has only one host may serve nowhere, if that host is to
+//    blame: it is lost, or another process has failed there too. A rollback also blames a host on
+//    which no other process has started, because its target has worked before.
 #pragma once
 
 #include <span>
@@ -23,6 +26,9 @@ Limits limitsOfPart(std::span<const Planned> parts, size_t index);
 bool blamesProgram(size_t failed_hosts, size_t good_hosts);
 // Nullopt if the recovery goes on.
 std::optional<Error> whyGivingUp(const Progress& progress, const RecoveryBudget& budget);
+// Rule 4, once all parts have run. `limits` are those of parts[index].
+std::optional<Error> whyProcessIsBlamed(std::span<const Progress> parts, size_t index,
+                                        const Limits& limits);
 // Whether the target has been seen to work on some host.
 bool servesAnywhere(const Progress& progress, const RecoveryBudget& budget);
 

@@ -13,7 +13,8 @@ bool mayLeaveOut(const Error& why, bool is_recovery, bool skips_unfit) {
 Result<void> checkMayLeaveOut(const Planned& planned) {
   for (const auto& [host, why] : planned.intent.unfit)
     if (!mayLeaveOut(why, planned.plan.is_recovery, planned.intent.skips_unfit))
-      return fail(why.code, "nothing was changed: {}\n{}", why.message, kAdviceOnUnfitHost);
+      return fail(why.code, "{} was not changed: {}\n{}", planned.intent.service(), why.message,
+                  kAdviceOnUnfitHost);
   return {};
 }
 

@@ -181,10 +181,14 @@ class ServiceProblems {
     });
   }
 
-  // If the same release serves on other hosts and not on this one, the host may be the cause.
+  // If its release serves on other hosts and not on this one, the host may be the cause. A
+  // rollback does not help an instance that the last rollout has passed by.
   ops::Remedies adviseOnFailure(const InstanceRow& row) const {
+    const ops::Desired& desired = facts().desired;
+    const bool is_behind = desired.rolling_to.empty() && row.status->version != desired.version;
     const auto serves_elsewhere = [&](const InstanceRow& one) {
-      return one.serves && one.host != row.host && one.status->version == row.status->version;
+      return one.serves && one.host != row.host &&
+             one.status->version == (is_behind ? desired.version : row.status->version);
     };
     const Manifest* manifest = facts().manifest;
     const Placed placed{{name_, row.index}, HostName(std::string(row.host))};
@@ -192,7 +196,9 @@ class ServiceProblems {
       return ops::forFailure(facts(), row.index);
     const bool can_move = manifest != nullptr && manifest->place.count && !manifest->stateful &&
                           !manifest->isGuest() && hasOtherHost(summary_, placed);
-    return ops::forFailureOnHost(facts(), row.index, placed.host, can_move);
+    ops::Remedies steps = ops::forFailureOnHost(facts(), row.index, placed.host, can_move);
+    if (is_behind) std::erase_if(steps, [](const NextStep& one) { return one.aim == Aim::kUndo; });
+    return steps;
   }
 
   // While another instance serves, a short lapse is routine, as when a cache is reloaded.

@@ -124,6 +124,20 @@ class Incident(WithMaster):
                          ["scale", "drain", "undrain", "rollback", "scale"])
 
 
+class Interrupts(WithMaster):
+    def test_a_deploy_token_cannot_interrupt_an_apply_that_names_its_version(self):
+        self.deploy("api", 1)
+        self.c.release("api", "2", mode="never-ready")
+        pipeline = self.holder(self.start_master(), "pipeline", "--role", "deploy", "--service", "api")
+        running = self.c.start("apply", "--yes", "--set", "api=2")
+        self.addCleanup(running.communicate)
+        self.addCleanup(running.kill)
+        wait_for(lambda: any(one["version"] == "2" for one in self.c.json("status", "api", check=None)["instances"]),
+                 what="the rollout")
+        self.assertIn("apply", pipeline.run("rollback", "api", "--interrupt", check=77).stderr)
+        self.assertIsNone(running.poll())
+
+
 class Roles(WithMaster):
     CHANGES = ("scale api 3", "scale api --reset", "drain api/0", "undrain api/0", "rollback api --interrupt",
                "start api", "stop api --yes", "signal HUP api/0", "undrain host1")
