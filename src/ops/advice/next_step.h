@@ -10,20 +10,20 @@ namespace cctl::ops {
 enum class Aim {
   kInspect,
   kRepair,
-  kFinish,  // ends as the interrupted command would have
-  kUndo,    // ends as before that command
+  kFinish,  // leads to the result that the interrupted command wanted
+  kUndo,    // leads to the state before that command
   kGiveUpData,
 };
 
 struct NextStep {
-  std::string label;    // an imperative
+  std::string label;    // what it achieves, as an imperative such as "Roll back"
   std::string command;  // empty: `do_first` is the whole remedy, which only `doctor` gives
   std::string path{};   // of the same action below /api/v1/; empty: the API has none
   std::map<std::string, std::string> parameters{};
   Aim aim = Aim::kRepair;
   std::string do_first{};  // what the command needs, such as an edit of the inventory
   std::string loss{};      // what it gives up
-  std::string needs{};     // that its reader lacks, such as "SSH access"
+  std::string needs{};     // what its reader lacks to run it, such as "SSH access"
   bool operator==(const NextStep&) const = default;
 };
 using Remedies = std::vector<NextStep>;  // the safest comes first

@@ -10,7 +10,7 @@ namespace cctl::ops {
 
 class Refusals {
  public:
-  // Ignores a success, and a message that it has already.
+  // Adds an error. It ignores a success, and a message that it already has.
   void add(const Result<void>& checked);
   // The first error, followed by the messages of the others on lines of their own.
   [[nodiscard]] Result<void> result() const { return all_; }

@@ -26,7 +26,8 @@ NextStep remedyBySsh(const ServiceFacts& facts, Aim aim, std::string label,
                      aim);
 }
 
-// The processes of an application change their version together.
+// A remedy that the API offers too. One that changes the version names the application, because its
+// processes change together.
 NextStep remedyByApi(const ServiceFacts& facts, Aim aim, std::string label,
                      const std::string& action, StepParameters parameters = {},
                      std::optional<int> index = {}) {
@@ -60,7 +61,8 @@ bool isOfReplicaSet(const ServiceFacts& facts) {
   return facts.manifest != nullptr && facts.manifest->isReplicaSet();
 }
 
-// Without a primary, the lost member may have had the only current data.
+// A precondition for replacing a member. Without a primary, the lost member may have had the only
+// current data.
 constexpr char kWhilePrimaryExists[] = "check that another instance is the primary";
 
 NextStep rejoinRemedy(const ServiceFacts& facts, int index) {
@@ -69,7 +71,7 @@ NextStep rejoinRemedy(const ServiceFacts& facts, int index) {
   return step;
 }
 
-// A member of a replica set is replaced, and never restored.
+// Whether the advice may be a restore. A member of a replica set is replaced instead.
 bool isBackedUp(const ServiceFacts& facts) {
   return facts.manifest != nullptr && facts.manifest->backup && !isOfReplicaSet(facts);
 }
@@ -80,7 +82,8 @@ const Desired& lastChangedOf(const ServiceFacts& facts) {
   return lastChanged(all);
 }
 
-// A deploy takes the manifest of its reader, which may not be that of the open rollout.
+// Advises the deploy that finishes an open rollout. It would use its reader's manifest, which may
+// differ from that of the rollout.
 NextStep finishDeploy(const ServiceFacts& facts, const OpenChange& open) {
   StepParameters parameters{{"version", open.version.str()}};
   if (open.kind != OpenKind::kCanary && changeInEffect(facts.desired).ends_at_canary)
@@ -112,7 +115,8 @@ Remedies undoDeploy(const ServiceFacts& facts) {
       remedyByApi(facts, Aim::kUndo, "Go back", "deploy", {{"version", facts.desired.version}})};
 }
 
-// A restore is not repeated for its reader, who would have to know its snapshot and its source.
+// Advises how to end an interrupted move. For a restore, that is `sync`, because repeating it would
+// need its snapshot and its source.
 Remedies forOpenMove(const ServiceFacts& facts, const OpenChange& open) {
   const auto& [index, host] = *open.moves.begin();
   if (open.restores || isPlacedOn(facts.desired, index, host))
@@ -129,7 +133,7 @@ std::string purposeOf(const NextStep& step) {
   return "to " + label;
 }
 
-// Empty if the reader can simply run it.
+// What the reader must do or have before running the command. Empty if nothing.
 std::string conditionsOf(const NextStep& step) {
   return (step.needs.empty() ? "" : fmt::format("ask someone with {} to ", step.needs)) +
          (step.do_first.empty() ? "" : step.do_first + ", then ");
@@ -230,7 +234,7 @@ Remedies forBadChange(const ServiceFacts& facts) {
   const bool was_rolled_back =
       !open.changesSpec() &&
       (mark.isRollback() || (begun && begun->isRollback() && begun->undoes != mark.id));
-  // Nothing is known of an older build's change, which may have been a rollback.
+  // Do not advise undoing a change by an older build, because it may have been a rollback itself.
   const bool is_suspect =
       open.changesSpec() || (mark.order > 0 && changeInEffect(facts.desired).id == mark.id &&
                              !facts.desired.changes.has_newer_values);
@@ -281,7 +285,8 @@ Remedies forFailure(const ServiceFacts& facts, std::optional<int> index) {
     return {stepOf(Remedy::kReadLogs, target),
             remedyBySsh(facts, Aim::kRepair, "Restart",
                         fmt::format("restart {} --without-quorum", target))};
-  // Its host has missed the stop, and `restart` would skip it.
+  // The instance runs although it was stopped, because its host has missed the stop. `restart`
+  // would skip it, so advise `stop` again.
   if (index && isStopped(facts.desired, *index))
     return {stepOf(Remedy::kReadLogs, target),
             remedyByApi(facts, Aim::kRepair, "Finish the stop", "stop", {}, index)};
@@ -319,7 +324,7 @@ Remedies forSharedLapse(const ServiceFacts& facts, int index) {
   return steps;
 }
 
-// A guest follows whatever is done for its owner.
+// The advice for a guest only points to its owner, because a guest follows whatever is done there.
 static Remedies forOwnerOfData(const ServiceFacts& facts) {
   return {
       commandStep("See the owner of its data", "status " + facts.desired.data_of, Aim::kInspect)};
@@ -369,7 +374,7 @@ NextStep restoreOnto(const InstanceId& lost, const HostName& host) {
                      Aim::kGiveUpData);
 }
 
-// `apply` starts no instance whose data is gone.
+// For an instance that its host lacks. `apply` cannot be the advice if its data is gone.
 Remedies forMissingInstance(const ServiceFacts& facts, int index) {
   Remedies steps = {
       remedyBySsh(facts, Aim::kRepair, "Start it",

@@ -22,37 +22,38 @@ namespace cctl::ops {
 struct ServiceFacts {
   ServiceName service;
   const Desired& desired;
-  const Inventory* inventory = nullptr;    // the reader's; null if it is unknown
-  const Manifest* manifest = nullptr;      // the same, for the deployed one
-  std::vector<const Desired*> siblings{};  // of its application, as far as they are known
+  const Inventory* inventory = nullptr;    // that of the advice's reader; null if it is unknown
+  const Manifest* manifest = nullptr;      // the deployed one; null if it is unknown
+  std::vector<const Desired*> siblings{};  // the other processes of its application, if known
   std::set<HostName> drained{};
-  bool lacks_host = false;  // one is unreachable
+  bool lacks_host = false;  // a host of the service is unreachable
   bool lacks_quorum = false;
-  bool needs_open_version = false;  // of the open rollout; no instance serves the deployed one
+  bool needs_open_version = false;  // only the version of the open rollout serves
 
   ServiceName application() const;
 };
 ServiceFacts factsOf(const Snapshot& snapshot, const Inventory* inventory = nullptr);
 
-// Names no command.
+// Describes the open rollout or move, without any advice.
 std::string openChangeText(const Desired& desired);
 
 Remedies forOpenChange(const ServiceFacts& facts);
 // For a reader who wants to apply an edited manifest while a canary waits.
 Remedies forBlockedEdit(Remedies of_open_change);
-// Empty if there is nothing to return to, or the last change was itself a rollback, or was not one
-// of this service's spec.
+// Advises a rollback of the last change. Empty if there is nothing to return to, if that change was
+// itself a rollback, or if it did not change this service's spec.
 Remedies forBadChange(const ServiceFacts& facts);
 Remedies forOutdatedInstance(const ServiceFacts& facts, int index);
-// The next older good version, if there is one.
+// After a rollback has failed, advises the next older good version, if there is one.
 Remedies forBadRollbackTarget(const ServiceFacts& facts, const Version& target);
-// Rollouts skip a stopped instance, so this gets round a host that may be at fault.
+// Advises `stop` of one instance. Rollouts skip a stopped instance, so that gets round a host that
+// may be at fault.
 NextStep stopRemedy(const ServiceFacts& facts, int index, std::string label);
 // For a host on which a new instance has failed.
 Remedies forBadSpareHost(const HostName& host);
 // For a refusal that protects the instances that serve.
 std::string adviceOnShortfall(const ServiceName& service);
-// Without an index, for the whole service.
+// For an instance that has failed, or without an index, for the whole service.
 Remedies forFailure(const ServiceFacts& facts, std::optional<int> index);
 // For an instance that fails as all others do. A rollback comes before a restart.
 Remedies forCommonFailure(const ServiceFacts& facts, int index);
@@ -73,10 +74,12 @@ Remedies forEmptyReplicaSet(const ServiceFacts& facts);
 Remedies forAbsentDisk(const ServiceFacts& facts, int index);
 Remedies forBrokenNetwork(const InstanceId& instance);
 Remedies forCrowding(const InstanceId& instance, const HostName& free_host);
-// By default those of the running version. It leaves a waiting canary as it is.
+// Advises a deploy that runs the due hooks of `version`, by default the running one. It leaves a
+// waiting canary as it is.
 Remedies forDueHooks(const ServiceFacts& facts, const Version& version = {});
 
-// `parameters` are those of the API. A flag has the value "true".
+// A remedy that runs `action` on the target. `parameters` are those of the API; a flag has the
+// value "true".
 NextStep serviceStep(std::string label, const std::string& action, const Target& target,
                      std::map<std::string, std::string> parameters = {});
 

@@ -11,8 +11,8 @@
 namespace cctl::ops {
 namespace {
 
-// It names each release, because a list of those to keep would remove one that arrives meanwhile.
-// Returns false if a host still needs it.
+// Removes one release from the hosts. The request names it, because a list of releases to keep
+// would also remove one that arrives meanwhile. Returns false if a host still needs it.
 Result<bool> removeFromHosts(const Effects& effects, const HostedRelease& release) {
   Operation& operation = effects.operation();
   const protocol::ReleaseRemoveRequest request{release.service.str(), release.version,
@@ -32,7 +32,7 @@ Result<bool> removeFromHosts(const Effects& effects, const HostedRelease& releas
   return is_removed;
 }
 
-// A later deploy trims a host that fails, or whose shim is too old.
+// Removes old specs from the hosts. Failures are ignored, because the next deploy tries again.
 void trimSpecs(const Effects& effects, const std::vector<HostName>& hosts, const Desired& desired) {
   Operation& operation = effects.operation();
   const protocol::SpecsTrimRequest request{.service = effects.service().str(),
@@ -49,7 +49,7 @@ Result<std::set<std::string>> removeAllExcept(const Effects& effects,
                                               const std::vector<HostedRelease>& hosted,
                                               const std::set<std::string>& kept) {
   Operation& operation = effects.operation();
-  // First, because a rollback must offer only what is there.
+  // Update the list of good versions first, so that a rollback never offers a removed release.
   CCTL_CHECK(recordEdit(operation, effects.service(), forgetGoodExcept(kept)));
   std::set<std::string> used = kept;
   Result<void> pruned;
@@ -72,7 +72,7 @@ Result<Desired> pruneToRetained(const Effects& effects, const std::vector<HostNa
   Operation& operation = effects.operation();
   const Inventory& inventory = operation.inventory();
   const ServiceName application = inventory.applicationOf(effects.service());
-  HostErrors missed;  // a later deploy prunes them
+  HostErrors missed;  // ignored, because a later deploy prunes these hosts
   std::vector<HostedRelease> hosted;
   registry::ReadSet wanted{.keys = {"desired/" + effects.service().str()}};
   for (const ServiceName& process : inventory.processesOf(application))
@@ -114,7 +114,7 @@ std::set<std::string> versionsToKeep(const Desired& desired, const std::vector<s
   add(desired.version);
   add(desired.rolling_to);
   add(desired.last_good);
-  // One is what runs; the one to go back to stays even when told to keep none.
+  // Keep at least two good versions: the one that runs, and the target of a rollback.
   const size_t good = std::min(desired.good.size(), std::max<size_t>(keep, 2));
   for (size_t i = 0; i < good; ++i) add(desired.good[i].version);
   for (const GoodSpec& one : desired.good)

@@ -10,8 +10,8 @@
 
 namespace cctl::ops {
 
-// Pure. What stays whatever its age: wanted, rolling out, the newest good ones, the newest of the
-// local store (`local` oldest first).
+// Pure. The versions that are never pruned: the deployed one, that of an open rollout, and the
+// newest good and stored ones. `local` has the store's versions, oldest first.
 std::set<std::string> versionsToKeep(const Desired& desired, const std::vector<std::string>& local,
                                      size_t keep);
 

@@ -12,7 +12,8 @@
 namespace cctl::ops {
 namespace {
 
-// Only hosts that may run the service get the repository's secrets.
+// Asks a host for the snapshots. It must be one that may run the service, because it gets the
+// repository's secrets.
 Result<BackupSnapshots> snapshotsOf(Operation& operation, const Desired& desired,
                                     const Placed& where) {
   const InstanceId& id = where.instance;

@@ -14,8 +14,8 @@ struct InstanceBackups {
   std::string origin{};  // this cluster's; may be empty
 };
 
-// Of one service, or of all if `service` is empty. Another host reads the repository of an instance
-// whose own is unreachable.
+// Lists the backups of one service, or of all if `service` is empty. If an instance's host is
+// unreachable, another host reads its repository.
 [[nodiscard]] Result<std::vector<InstanceBackups>> listBackups(Operation& operation,
                                                                const std::string& service);
 

@@ -6,9 +6,10 @@
 
 namespace cctl::ops {
 
-// Empty if the cluster has none yet. A registry that has lost it learns it from the hosts.
+// The cluster's ID in its snapshots. Empty if it has none yet. If the registry has lost the ID, it
+// is read from the hosts.
 [[nodiscard]] Result<std::string> findBackupOrigin(Operation& operation);
-// Also creates and records it.
+// Like findBackupOrigin(), but it creates and records an ID if there is none.
 [[nodiscard]] Result<std::string> claimBackupOrigin(Operation& operation);
 
 }  // namespace cctl::ops

@@ -13,7 +13,7 @@
 namespace cctl::ops {
 namespace {
 
-// Reports each stage, and how far a long one has come.
+// Sends a long request to a shim, and reports its stages and its progress.
 template <typename Reply, typename Request>
 Result<Reply> callWithProgress(Operation& operation, const Placed& where, const Request& request) {
   constexpr Millis kReportEvery{5'000};
@@ -46,8 +46,8 @@ Result<Reply> callWithProgress(Operation& operation, const Placed& where, const 
   return reply;
 }
 
-// Stray files, as of a command or a failed start, are not its data.
-// A deployed instance that has lost its data is refused by checkDataPresent() instead.
+// Whether a new instance would start empty. Stray files, such as those of a failed start, do not
+// count as data. checkDataPresent() handles a deployed instance that has lost its data.
 Result<bool> wouldStartWithoutData(Operation& operation, const Planned& planned,
                                    const Placed& where) {
   const Snapshot& snapshot = planned.snapshot;
@@ -65,8 +65,8 @@ Result<bool> wouldStartWithoutData(Operation& operation, const Planned& planned,
   return whyDataIsAbsent(snapshot, owners, where, found).empty();
 }
 
-// Of a replica set, only the primary. A new standby must reach the repository too, before it is
-// elected.
+// The instances that need a first backup. In a replica set, that is only the primary, but a new
+// standby must be able to reach the repository too.
 Placement findFirstToBackUp(Operation& operation, const Planned& planned,
                             const PlanOutcome& outcome, std::vector<InstanceFailure>& open) {
   const Intent& intent = planned.intent;
@@ -236,7 +236,8 @@ std::vector<InstanceFailure> makeFirstBackups(Operation& operation, const Planne
     failure.problem = reply.error().code == Code::kCancelled
                           ? "its backup goes on without this command"
                           : "runs, but its backup failed: " + failure.problem;
-    // An emergency has its own result, and the failure stays a problem.
+    // In an emergency, a failed backup only warns, and does not change the exit code. `status`
+    // still reports it.
     if (intent.isMove() || intent.is_rollback || intent.without_data)
       operation.events.warning(id.text(), failure.problem);
     else

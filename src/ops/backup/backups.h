@@ -7,7 +7,8 @@
 
 namespace cctl::ops {
 
-// `setting` must have its context, and its manifest a `backup`.
+// Lists the snapshots in an instance's repository. `setting` must have its context, and its
+// manifest a `backup`.
 [[nodiscard]] Result<protocol::SnapshotList> listSnapshots(Operation& operation,
                                                            const RunSetting& setting,
                                                            const Placed& where,
@@ -19,7 +20,7 @@ namespace cctl::ops {
 // These report their progress and their warnings, and add the cluster's origin to the request.
 [[nodiscard]] Result<protocol::ProofReply> proveOnHost(Operation& operation, const Placed& where,
                                                        const protocol::ProofRequest& request);
-// Does nothing with a shim of version 0.5.0.
+// Has the host prepare a restore. A shim of version 0.5.0 lacks that request, and is skipped.
 [[nodiscard]] Result<void> prepareRestoreOnHost(Operation& operation, const Placed& where,
                                                 const protocol::PrepareRestoreRequest& request);
 [[nodiscard]] Result<protocol::BackupReply> backUpOnHost(Operation& operation, const Placed& where,
@@ -27,7 +28,7 @@ namespace cctl::ops {
 [[nodiscard]] Result<protocol::RestoreReply> restoreOnHost(Operation& operation,
                                                            const Placed& where,
                                                            protocol::RestoreRequest request);
-// The request must have its origin.
+// Has the host load a dump. The caller must have set the request's origin.
 [[nodiscard]] Result<protocol::LoadReply> loadOnHost(Operation& operation, const Placed& where,
                                                      const protocol::LoadRequest& request);
 
@@ -37,7 +38,8 @@ std::string downAfterBackup(const InstanceId& id);  // for BackupReply::stays_do
 // kRefused if a repository cannot be read.
 [[nodiscard]] Result<Placement> findAwaitingRestore(Operation& operation, const Planned& planned);
 
-// After a rollout, so that wrong settings show at once. Returns what the operator must still do.
+// Makes the first backups right after a rollout, so that wrong settings show at once. Returns the
+// failures that the operator must repair.
 std::vector<InstanceFailure> makeFirstBackups(Operation& operation, const Planned& planned,
                                               const PlanOutcome& outcome);
 

@@ -5,7 +5,7 @@
 
 namespace cctl::ops {
 
-// Waits while the service, or one that it uses, saves a dump. It goes on after `most`.
+// Waits while a backup dumps the service, or one that it uses. It waits at most for `most`.
 [[nodiscard]] Result<void> awaitDumps(Operation& operation, const Manifest& manifest, Millis most);
 
 }  // namespace cctl::ops

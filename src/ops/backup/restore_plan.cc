@@ -21,7 +21,7 @@ std::string whySnapshotDoesNotFit(const BackupSnapshot& snapshot, const Manifest
     return !manifest.container || !manifest.container->volumes.contains(name);
   };
   const auto unknown = std::ranges::find_if(snapshot.volumes, is_unknown);
-  // A volume that was only removed does no harm.
+  // Refuse only if the volume may have been renamed. One that was just removed does no harm.
   const bool may_be_renamed = !manifest.container || !volumesKeptBy(snapshot, manifest).empty();
   return unknown != snapshot.volumes.end() && may_be_renamed
              ? fmt::format("the service no longer has its volume {}", *unknown)
@@ -33,7 +33,8 @@ bool hasLaterSnapshot(const std::map<std::string, BackupSnapshot>& newest,
   return newest.contains(origin) && newest.at(origin).time > than.time;
 }
 
-// By originName(), without those that a cluster has only used before its present one.
+// The newest snapshot of each cluster, by originName(). An origin that a cluster has used only
+// before its present one is omitted.
 std::map<std::string, BackupSnapshot> newestOfEachCluster(const BackupSnapshots& all) {
   std::map<std::string, BackupSnapshot> newest;
   for (const BackupSnapshot& one : all) newest[originName(one.origin)] = one;
@@ -66,7 +67,8 @@ Result<BackupSnapshot> chooseSnapshot(const std::string& name, BackupSnapshots l
                 remediesText({commandStep(
                     "List them", fmt::format("data list {}", splitAt(name, "/").rbegin()[1]))}));
   const std::map<std::string, BackupSnapshot> newest = newestOfEachCluster(list);
-  // A move or a restore by version 0.5.0 drops the origin, so later snapshots may be its own too.
+  // Take this cluster's newest snapshot, unless a later one has no origin. That may be its own too,
+  // because a move or a restore by version 0.5.0 drops the origin.
   if (newest.contains(origin) && !hasLaterSnapshot(newest, originName(""), newest.at(origin)))
     return newest.at(origin);
   if (newest.size() == 1) return newest.begin()->second;

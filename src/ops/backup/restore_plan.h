@@ -35,11 +35,11 @@ bool restoreKeepsFiles(const BackupSnapshot& snapshot, const Manifest& manifest)
 // The volumes and writable mounts that no backup has.
 std::vector<std::string> storageWithoutBackup(const Manifest& manifest);
 
-// For the generation that loads a dump. It is never restarted. Its ports are new ones, except where
-// the program or `load` may rely on a fixed number.
+// The manifest of the temporary generation that loads a dump. It is never restarted. Its ports are
+// new ones, except where the program or `load` may rely on a fixed number.
 Manifest manifestForLoad(const Inventory& inventory, Manifest manifest);
-// A `load` that is not given its instance's port connects to a default one. Another service of the
-// host may have that.
+// Whether `load` could reach another service by mistake. If it is not given its instance's port, it
+// connects to a default one, which another service of the host may have.
 bool mayLoadIntoNeighbour(const Manifest& manifest);
 
 }  // namespace cctl::ops

@@ -16,12 +16,12 @@ struct CheckInput {
   const WantedService& wanted;
   const SeenService& seen;
   const ServicePlan& plan;
-  const PortsOnHosts& freed_ports;  // by the services before it
+  const PortsOnHosts& freed_ports;  // by the services that this command changes earlier
   bool has_work;
 };
 
 struct Check : CheckInput {
-  Severity severity = Severity::kWarning;  // of the current row's refusals
+  Severity severity = Severity::kWarning;  // of the refusals that the running check makes
   std::vector<Objection> found{};
 
   const Manifest& manifest() const { return wanted.manifest(); }

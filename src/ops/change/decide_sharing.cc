@@ -9,7 +9,8 @@
 namespace cctl::ops {
 namespace {
 
-// A later group of the command was checked with the whole, before the first change.
+// Whether this command removes the mount. A service of a later group counts as freed, because the
+// whole command was checked before its first change.
 bool isFreedByCommand(const Check& c, const SeenSharing::Mounter& mounter) {
   const ServiceName& service = mounter.where.instance.service;
   if (!c.command.scope.contains(service)) return false;

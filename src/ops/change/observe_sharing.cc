@@ -13,7 +13,7 @@
 namespace cctl::ops {
 namespace {
 
-// Nullopt if it is not deployed, or as the inventory has it.
+// The deployed spec, if the manifest has been edited since. Otherwise nullopt.
 std::optional<Spec> specBeforeEdit(Operation& operation, const Snapshot& snapshot) {
   const Desired& desired = snapshot.desired;
   if (desired.spec_digest.empty()) return std::nullopt;
@@ -29,7 +29,8 @@ std::string findOwnFiles(Operation& operation, FileSurvey& survey, const Planned
                           lastingPathsOf(before->manifest));
 }
 
-// A lost host is given up with all that runs there.
+// Adds the guests of this data, and the services that mount it by its path. Those on a lost host do
+// not count, because they are given up with it.
 Result<void> addUsersOfData(Operation& operation, const Placed& data, bool leaves,
                             SeenSharing& seen) {
   CCTL_TRY(const auto all, readAllDesired(operation.registers));
@@ -43,7 +44,8 @@ Result<void> addUsersOfData(Operation& operation, const Placed& data, bool leave
       if (one.job_runs) seen.running_jobs.push_back(one.id);
   }
   if (!leaves) return {};
-  Operation observer = operation;  // it caches the manifests, which this command may still change
+  // a copy, so that the caller caches no manifest that it may change
+  Operation observer = operation;
   CCTL_TRY(const ServiceMap* services, servicesAsDeployed(observer));
   for (const auto& [service, desired] : all) {
     if (service == data.instance.service || !services->contains(service)) continue;

@@ -12,7 +12,8 @@ namespace cctl::ops {
 [[nodiscard]] Result<bool> awaitsOwner(Operation& operation, const Seen& known,
                                        const Planned& guest);
 
-// `scope` has all services that the command rolls out or removes.
+// Finds the services that share data with this one. `scope` has all services that the command rolls
+// out or removes.
 [[nodiscard]] Result<SeenSharing> observeSharing(Operation& operation, FileSurvey& survey,
                                                  const WantedService& wanted,
                                                  const Planned& planned,

@@ -14,8 +14,8 @@ struct ChangeOptions {
   bool dry_run = false;       // ends after the plan: installs, pushes and locks nothing
   bool without_data = false;  // a stateful instance may leave a host that is unreachable
   std::string evidence{};     // the directory for the evidence of a failure; empty: none is kept
-  bool accept_links = false;  // that lead out of a data directory which is moved
-  bool is_step = false;       // of a larger command, which runs `finish` itself
+  bool accept_links = false;  // move a data directory even if symbolic links lead out of it
+  bool is_step = false;       // it is a part of a larger command, which runs `finish` itself
   bool only_if_lost = false;  // a restore leaves an instance alone that has its data
   size_t parallel = 0;        // services at once; 0: the command's default
 
@@ -24,14 +24,15 @@ struct ChangeOptions {
 
 struct ChangeOutcome {
   std::vector<InstanceFailure> failures{};
-  std::vector<HostName> skipped{};            // unreachable from the start, or lost on the way
-  std::vector<DependantChange> dependants{};  // of a dry run: those that would follow
-  Downtime downtime{};                        // of a dry run
+  std::vector<HostName> skipped{};  // unreachable from the start, or lost on the way
+  // of a dry run: the dependent services that would change
+  std::vector<DependantChange> dependants{};
+  Downtime downtime{};  // of a dry run: the services that would be down
   Propagation propagation{};
   std::optional<Error> error{};  // why it ended early
   Millis took{0};
 
-  // For a command that runs others.
+  // Adds the outcome of a later step, for a command that consists of several.
   void add(const ChangeOutcome& later) {
     appendTo(failures, later.failures);
     addForeseen(later.dependants, dependants);

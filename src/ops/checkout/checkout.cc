@@ -19,7 +19,8 @@ namespace {
 
 bool hasCheckout(const Operation& operation) { return operation.secrets.runs_sources; }
 
-// A process may have had a manifest of its own.
+// The names of the services' files. That includes a manifest under a process's own name, which it
+// may have had before it joined an application.
 std::set<std::string> filesOfServices(const Inventory& inventory,
                                       const std::set<ServiceName>& services) {
   std::set<std::string> names;
@@ -34,7 +35,8 @@ std::set<std::string> filesOfServices(const Inventory& inventory,
   return names;
 }
 
-// The jobs of a pipeline get the same variables, but each runner has its own files and programs.
+// Whether a secret comes only from environment variables. Such a secret is the same in all jobs of
+// a pipeline, whereas each runner has its own files and programs.
 bool isFromEnvironment(const SecretSource& source) {
   return source.kind == SecretSource::Kind::kEntry
              ? std::ranges::all_of(source.collections, isFromEnvironment)
@@ -46,7 +48,8 @@ std::string cleanCommit(Operation& operation) {
   return own && !own->uncommitted ? own->id : "";
 }
 
-// The absence of a manifest or a template is a version of it too.
+// The digests of the checkout's files. A missing manifest or template gets one too, so that its
+// removal counts as a change.
 ContentDigests digestsOf(const CheckoutFiles& contents, const DigestKey& key,
                          const ContentMemory& memory) {
   ContentDigests digests;
@@ -68,7 +71,8 @@ TemplateDigests digestsOfTemplates(const Inventory& inventory, const ContentDige
 
 using ApplicationFilter = std::function<bool(const ServiceName&, const std::string& file)>;
 
-// A template that the checkout uses is compared with what each application that `counts` has had.
+// The files whose recorded change the checkout lacks. A template is compared with the copy of each
+// application that `counts` selects.
 ContentHistories findUnseenFiles(Operation& operation, const DigestKey& key,
                                  const ContentMemory& memory, ContentDigests digests,
                                  const ApplicationFilter& counts) {
@@ -86,7 +90,7 @@ ContentHistories findUnseenFiles(Operation& operation, const DigestKey& key,
   return found;
 }
 
-// A template is no sign of an old checkout while some application has it as it is here.
+// Removes from `outdated` each template whose content some application still runs with.
 void eraseTemplatesInUse(const Inventory& inventory, const ContentMemory& memory,
                          const ContentDigests& digests, ContentHistories& outdated) {
   for (const auto& [application, templates] : digestsOfTemplates(inventory, digests))
@@ -109,7 +113,8 @@ Result<ContentHistories> findOutdated(Operation& operation, const ServiceName& o
       [&](const ServiceName& application, const std::string&) { return application == own; });
 }
 
-// False if the cluster cannot tell.
+// Whether one of the files has content that the cluster has never recorded. False if the cluster
+// cannot tell.
 bool hasNewContent(Operation& operation, const ServiceName& owner, const CheckoutFiles& contents) {
   if (!hasCheckout(operation)) return false;
   Result<ContentMemory> memory = readContentMemory(operation.registers, owner);
@@ -164,8 +169,8 @@ std::vector<std::string> addSettingDigests(const Inventory& inventory, const Dig
   return changed;
 }
 
-// And one for each manifest with its templates, and for its variables. A job can name those without
-// sending them.
+// The record also has a digest of each manifest with its templates, and one of its variables. A CI
+// job can compare its own with those, and need not send the files.
 std::string variablesEntryOf(const ServiceName& name) { return "vars/" + name.str(); }
 
 Result<bool> wasRecorded(Operation& operation, const std::string& entry, const ServiceName& name,
@@ -418,7 +423,8 @@ Result<std::string> sendingMark(Operation& operation, const ServiceName& applica
   ContentHistories entries = std::move(read).value_or(ContentMemory()).entries;
   const ContentHistory& file = entries[manifestFileOf(application)];
   const ContentHistory& spec = entries[specEntryOf(application)];
-  // Older builds record only the file, so the first record of the spec is no edit.
+  // Builds before this record stored only the file. So the spec's first record does not change the
+  // mark.
   return sha256Hex(fmt::format("{} {} {}", file.digest, formatTime(file.at),
                                spec.earlier.size() > 1 ? formatTime(spec.at) : ""))
       .substr(0, 16);
@@ -513,7 +519,8 @@ Result<ChangesOfOthers> findReplacedSecrets(Operation& operation, const ServiceN
   return changes;
 }
 
-// Another job of the same pipeline counts as a colleague here: it may have deployed a branch.
+// Another job of the same pipeline counts as a colleague here, because it may have deployed a
+// branch.
 Result<std::string> findUnsharedManifest(Operation& operation, const ServiceName& service) {
   if (!hasCheckout(operation) || !inventoryCommit(operation)) return "";
   CCTL_TRY(const ContentMemory memory, readContentMemory(operation.registers, {}));

@@ -34,7 +34,7 @@ enum class CheckoutUse {
   kRestore,  // the command is about the whole inventory, so an earlier version comes back
 };
 
-// The part of its checkout that a command puts into effect.
+// The part of the operator's checkout that a command puts into effect.
 struct Sent {
   CheckoutUse settings = CheckoutUse::kIfCurrent;
   std::set<ServiceName> services{};  // that run as the checkout says
@@ -44,15 +44,14 @@ struct Sent {
 inline Sent wholeCheckout() { return {CheckoutUse::kRestore, {}, std::set<ServiceName>()}; }
 
 std::string manifestFileOf(const ServiceName& application);
-// Pure. Tells by its name whether a manifest or template is sent. It may be absent from the
-// checkout.
+// Pure. Says by a file's name whether the command sends it. The checkout need not have that file.
 using FileFilter = std::function<bool(const std::string& name)>;
 FileFilter sentFiles(const Inventory& inventory, const Sent& sent);
 
 // Fetches the key that the following functions need, for a caller that waits for hosts anyway.
 void prefetchDigestKey(Operation& operation);
 
-// Before a deploy or a removal: warns of each change that it undoes.
+// Warns of each change by a colleague that this deploy or removal would undo.
 [[nodiscard]] Result<void> warnOfUndoing(Operation& operation, const ServiceName& service,
                                          const SecretValues& secrets, CheckoutUse use);
 
@@ -90,13 +89,14 @@ enum class JobFiles {
 [[nodiscard]] Result<void> checkSecretsCurrent(Operation& operation, const ServiceName& service,
                                                const SecretValues& secrets);
 
-// Changes whenever a command sends another manifest or template of this application.
+// A value that changes whenever a command sends the masters another manifest or template of this
+// application.
 [[nodiscard]] Result<std::string> sendingMark(Operation& operation, const ServiceName& application);
 // Whether a command has ever sent files with this manifestDigest(), as far as the cluster
 // remembers.
 [[nodiscard]] Result<bool> wasManifestSent(Operation& operation, const ServiceName& name,
                                            const std::string& digest);
-// The same for the values of cluster.yaml that its manifest uses, apart from hidden ones.
+// A digest of the values in cluster.yaml that the service's manifest uses, apart from hidden ones.
 std::string variablesDigest(const Inventory& inventory, const ServiceName& name);
 [[nodiscard]] Result<bool> wereVariablesSent(Operation& operation, const ServiceName& name,
                                              const std::string& digest);
@@ -117,13 +117,13 @@ using ChangesOfOthers = std::map<std::string, std::string>;  // by the name of t
 bool hasNewFiles(Operation& operation, const std::set<ServiceName>& services);
 bool hasNewSecrets(Operation& operation, const ServiceName& service, const SecretValues& secrets);
 
-// Such a text for each of its secrets that has changed since then, and one for its variables.
-// The keys are "vars" and "secret.NAME".
+// Describes each secret of the service that has changed since the given time, and its variables if
+// they have. The keys are "secret.NAME" and "vars".
 std::map<std::string, std::string> findChangedValues(Operation& operation,
                                                      const ServiceName& service, WallTime since);
 
-// Such a text if a colleague has deployed the service from a manifest that this checkout's git
-// history has never had. Otherwise it is empty.
+// Describes a colleague's deploy of the service from a manifest that this checkout's git history
+// has never had. Empty if there is none.
 [[nodiscard]] Result<std::string> findUnsharedManifest(Operation& operation,
                                                        const ServiceName& service);
 

@@ -11,7 +11,8 @@ namespace {
 
 constexpr char kDigestKeyName[] = "key";
 
-// It counts as lost once most of its hosts say that they lack it.
+// Reads the key from the registry's hosts. Nullopt, for a lost key, once most of them say that they
+// lack it.
 Result<std::optional<std::string>> fetchDigestKey(Operation& operation, const std::string& id) {
   std::vector<HostName> hosts = operation.inventory().registry_hosts;
   operation.fleet.begin(hosts, Need::kShim);

@@ -15,10 +15,10 @@ struct DigestKey {
   std::string secret;
 };
 
-// The key with this ID. If the ID is empty or that key is lost, it returns another one.
+// The key with this ID. If the ID is empty or that key is lost, it returns a key with another ID.
 [[nodiscard]] Result<DigestKey> findDigestKey(Operation& operation, const std::string& id);
 
-// Returns whether any host has taken it.
+// Stores the key on the registry's hosts. Returns whether any has accepted it.
 bool storeDigestKey(Operation& operation, const DigestKey& key);
 
 }  // namespace cctl::ops

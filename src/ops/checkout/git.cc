@@ -18,7 +18,7 @@ struct Git {
   std::filesystem::path directory;
   const CancelToken* cancel;
 
-  // kFailed if git has run and failed.
+  // Runs git, and returns its output. kFailed if git exits with an error.
   Result<std::string> run(const std::vector<std::string>& arguments) const {
     SubprocessRequest request;
     request.argv = {"git", "--no-optional-locks", "--literal-pathspecs", "-C", directory.string()};
@@ -41,7 +41,7 @@ struct Git {
     return run(options).map([](const std::string& lines) { return !lines.empty(); });
   }
 
-  // It starts no process outside a repository.
+  // The checked-out commit. Outside a repository, it fails without running git.
   Result<GitCommit> head() const {
     for (std::filesystem::path at = directory; at.empty() || !cctl::exists((at / ".git").string());
          at = at.parent_path())
@@ -50,7 +50,7 @@ struct Git {
   }
 };
 
-// Empty if it does not exist.
+// The absolute path without symbolic links. Empty if it does not exist.
 std::filesystem::path resolvedPath(const std::string& path) {
   std::error_code error;
   return std::filesystem::canonical(path.empty() ? "." : path, error);

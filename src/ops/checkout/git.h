@@ -9,12 +9,12 @@
 
 namespace cctl::ops {
 
-// A change of any tracked file in its directories counts, and so does each untracked file that was
-// read.
+// The commit of the inventory. It counts as modified if a tracked file in its directories has
+// changed, or if an untracked file was read.
 [[nodiscard]] Result<GitCommit> gitCommitOf(const Inventory& inventory, const CancelToken* cancel);
 
-// Of a release's directory or file. If git does not track it, it is a build result, and a change of
-// any tracked file of the repository counts.
+// The commit of a release's directory or file. If git does not track that path, it is a build
+// result, and counts as modified if any tracked file of the repository has changed.
 [[nodiscard]] Result<GitCommit> gitCommitOf(const std::string& source, const CancelToken* cancel);
 
 // Whether HEAD is this commit or descends from it. False if git does not know it.
@@ -22,7 +22,8 @@ bool gitContains(const Inventory& inventory, const std::string& commit, const Ca
 
 bool gitIsShallow(const Inventory& inventory, const CancelToken* cancel);
 
-// False also if git cannot tell, as in a shallow clone. `path` is relative to the inventory.
+// Whether no commit of the checkout has had `path`, which is relative to the inventory. False if
+// git cannot tell, as in a shallow clone.
 bool gitHasNeverHad(const Inventory& inventory, const std::string& path, const CancelToken* cancel);
 
 // The latest commits that changed the inventory, and then those that changed `path` in it, newest

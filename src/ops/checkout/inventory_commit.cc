@@ -43,7 +43,7 @@ Result<void> checkCommitted(Operation& operation) {
       inventory.directory, why);
 }
 
-// The first commit with this content stays, so that most commands write nothing.
+// A bundle keeps the first commit that had its content, so that most commands write nothing.
 Result<void> recordBundleCommit(Operation& operation, const std::string& bundle,
                                 const std::string& base) {
   Result<GitCommit> own = inventoryCommit(operation);

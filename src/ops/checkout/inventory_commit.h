@@ -13,8 +13,8 @@ const Result<GitCommit>& inventoryCommit(Operation& operation);
 // kRefused if cluster.yaml has `require_committed`, and the inventory is not known to be committed.
 [[nodiscard]] Result<void> checkCommitted(Operation& operation);
 
-// Call it before the masters get this bundle. `base` is the bundle from which it keeps files, or
-// "".
+// Records the commit of a bundle. Call it before the masters get that bundle. `base` is the bundle
+// from which it keeps files, or "".
 [[nodiscard]] Result<void> recordBundleCommit(Operation& operation, const std::string& bundle,
                                               const std::string& base);
 

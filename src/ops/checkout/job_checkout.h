@@ -12,7 +12,7 @@ struct JobCheckout {
   std::string manifest{};   // its manifestDigest(); empty if the job has no manifest
   std::string variables{};  // its variablesDigest()
   std::shared_ptr<const JobSettings> settings{};  // only with `may_send_settings`
-  // The rights of its token.
+  // What the CI job's token allows.
   bool may_send_settings = false;
   bool allows_privileged = false;
 };

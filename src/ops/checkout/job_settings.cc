@@ -22,7 +22,7 @@ Result<void> checkJobSize(const char* what, size_t size, size_t limit) {
               what, limit >> 10U);
 }
 
-// The parser limits the depth, and the number of values.
+// Parses a CI job's manifest. The parser limits its depth, and its number of values.
 Result<Node> parseJobManifest(const std::string& text) {
   CCTL_CHECK(checkJobSize("a manifest", text.size(), kLargestJobManifest));
   Node manifest;

@@ -24,7 +24,8 @@ JobSettings jobSettingsOf(const Inventory& inventory, const ServiceName& applica
 [[nodiscard]] Result<std::string> encodeJobSettings(const JobSettings& settings);
 [[nodiscard]] Result<JobSettings> decodeJobSettings(const std::string& text);
 
-// kRefused if a job could not choose the application's code either.
+// Checks that a CI job may send settings for this application. kRefused if it may not choose the
+// application's code either.
 [[nodiscard]] Result<void> checkTakesSettings(const Inventory& inventory,
                                               const ServiceName& application);
 

@@ -8,7 +8,7 @@
 
 namespace cctl::ops {
 
-// It lacks the files that were deleted since.
+// Loads the inventory as an earlier commit had it, without the files that were deleted since.
 [[nodiscard]] Result<Inventory> loadPastInventory(const Inventory& present,
                                                   const std::string& commit,
                                                   const CancelToken* cancel);

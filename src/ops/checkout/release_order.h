@@ -9,8 +9,9 @@
 
 namespace cctl::ops {
 
-// Version numbers decide. For other names, such as hashes, the times of the commits do, and without
-// those, whether it has run before. `source` counts if `commits` lacks the version.
+// Whether `version` is older than the deployed release. Version numbers are compared first. For
+// other names, such as hashes, the times of their commits are, and without those, whether `version`
+// has run before. `source` is its commit if `commits` lacks it.
 bool isOlderRelease(const std::string& version, const std::optional<GitCommit>& source,
                     const Desired& desired, const CommitLog& commits);
 

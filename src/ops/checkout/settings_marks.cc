@@ -10,7 +10,8 @@ namespace {
 
 using SpecVersions = std::map<std::string, std::string>;
 
-// What a rollback has left without a mark, because it is still open, or an older build has made it.
+// The specs that a rollback has left, and that no mark records yet, because that rollback is still
+// open or an older build has made it.
 SpecVersions unmarkedRollback(const Desired& desired) {
   if (openKindOf(desired) == OpenKind::kRollback) return {{desired.spec_digest, desired.version}};
   const std::optional<ChangeMark>& last = desired.changes.last;
@@ -74,7 +75,8 @@ std::optional<SettingsMark> findOverruling(const Inventory& inventory, const Man
   };
   if (const SpecVersions left = unmarkedRollback(desired); std::ranges::any_of(left, is_own))
     return markOfRollbackTo(decidedSpec(desired).version, left, sending);
-  // Nobody sends files to a master in the foreground, so only their content can tell.
+  // A master that runs in the foreground gets no files from commands, so only the content of its
+  // manifest shows whether that is older.
   const bool is_older = inventory.bundle.empty()
                             ? std::ranges::any_of(desired.settings.rolled_back, is_own)
                             : desired.settings.sending == sending;

@@ -14,7 +14,8 @@ SettingsMark markAfterRollout(const Inventory& inventory, const Manifest& manife
                               const Version& version, const Desired& desired,
                               const std::string& sending, bool is_rollback);
 
-// nullopt if the master's manifest counts. Otherwise, the mark with which it stays overruled.
+// Decides whether the deployed settings overrule the master's manifest. If they do, it returns the
+// mark that says so.
 std::optional<SettingsMark> findOverruling(const Inventory& inventory, const Manifest& manifest,
                                            const Desired& desired, const std::string& sending);
 

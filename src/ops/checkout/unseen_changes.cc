@@ -15,7 +15,8 @@
 namespace cctl::ops {
 namespace {
 
-// A checkout that descends from the commit of a change has reverted it on purpose.
+// Whether the checkout has the commit of the recorded change. If its file still differs, it has
+// reverted that change on purpose.
 bool hasSeenChange(Operation& operation, const std::string& name, const ContentHistory& known) {
   if (known.commit.empty() || !name.starts_with(kInventoryFolder)) return false;
   const Result<GitCommit>& own = inventoryCommit(operation);
@@ -68,9 +69,9 @@ bool isProvenRevert(Operation& operation, const DigestKey& key, const std::strin
          (undone == versions.begin() || std::prev(undone)->at >= changed);
 }
 
-// Whether the checkout's edit of a file starts from another version than a colleague has applied. A
-// squashed merge brings that version without its commit. On one machine, people may share a
-// checkout.
+// Whether the checkout's edit of a file is based on another version than the one that a colleague
+// has applied. It compares contents, because a squashed merge brings a version without its commit.
+// People on one machine may share a checkout.
 bool hasDiverged(Operation& operation, const DigestKey& key, const std::string& name,
                  const ContentHistory& known) {
   const std::string person = known.by.substr(0, known.by.find(" ("));

@@ -24,7 +24,7 @@ Node::Map sharedSettings(const Inventory& inventory);
 bool isOwnChange(const Operation& operation, const ContentHistory& known);
 bool isNewContent(const ContentHistory& known, const std::string& digest);
 
-// `digests` are those of the checkout's contents.
+// The recorded changes that the checkout lacks. `digests` are those of the checkout's files.
 ContentHistories findUnseenChanges(Operation& operation, const DigestKey& key,
                                    const ContentMemory& memory, const ContentDigests& digests);
 

@@ -46,7 +46,8 @@ Result<Placement> firstPlacement(Operation& operation, const Manifest& manifest,
   return std::move(placing->placement);
 }
 
-// A stateful instance has data also while it is not deployed.
+// The host that has the instance's data. A stateful instance has data also while it is not
+// deployed.
 Result<HostName> hostOfData(Operation& operation, const InstanceId& id, bool imports) {
   CCTL_TRY(const Desired desired, readDesired(operation.registers, id.service));
   if (!desired.data_of.empty())
@@ -66,7 +67,7 @@ Result<HostName> hostOfData(Operation& operation, const InstanceId& id, bool imp
               id.service);
 }
 
-// Null if the service has no image.
+// The container settings of the service. Null if it has no image.
 Result<const ContainerSettings*> containerOf(Operation& operation, const DataRequest& request) {
   CCTL_TRY(const ServiceMap* services, servicesAsDeployed(operation));
   const auto found = services->find(request.id.service);
@@ -82,7 +83,7 @@ Result<const ContainerSettings*> containerOf(Operation& operation, const DataReq
               request.id.service, request.volume);
 }
 
-// Nullopt if the service has no image.
+// The layout that an archive must have for the service's volumes. Nullopt if it has no image.
 Result<std::optional<VolumeLayout>> layoutOf(Operation& operation, const DataRequest& request) {
   CCTL_TRY(const ContainerSettings* container, containerOf(operation, request));
   if (container == nullptr) return std::nullopt;
@@ -135,7 +136,7 @@ Result<Placed> findData(Operation& operation, const InstanceId& id, bool imports
   return Placed{id, host};
 }
 
-// An archive of absent data would look like a backup.
+// Refuses to export data that is absent, because the empty archive would look like a backup.
 Result<void> checkExport(Operation& operation, const Placed& where) {
   const InstanceId& id = where.instance;
   CCTL_TRY(const auto found, inspectData(operation, where.host, {operation.ref(id), true}));
@@ -150,8 +151,8 @@ Result<void> checkExport(Operation& operation, const Placed& where) {
   return {};
 }
 
-// A host that was installed again has no generation for the pause to resume. An instance that is
-// not deployed must find this host at its deploy.
+// After an import, starts an instance whose host has no generation of it, as after a reinstall. For
+// an instance that is not deployed, it records the host, so that the deploy finds the data.
 Result<void> startIfMissing(Operation& operation, Lease& lease, const Placed& where) {
   const InstanceId& id = where.instance;
   CCTL_TRY(const Snapshot snapshot, observeService(operation, id.service, std::vector{where.host}));
@@ -165,7 +166,8 @@ Result<void> startIfMissing(Operation& operation, Lease& lease, const Placed& wh
   return {};
 }
 
-// Empty if it is new. An import is all or nothing, so files never come from a part of one.
+// Why --if-new imports nothing; empty if the instance has no data yet. An import is all or nothing,
+// so existing files are never the remains of one.
 Result<std::string> whyNotNew(Operation& operation, const DataRequest& request,
                               const Placed& where) {
   CCTL_TRY(const Desired desired, readDesired(operation.registers, request.id.service));
@@ -196,7 +198,7 @@ Result<void> transferLocked(Operation& operation, const DataRequest& request, Di
   }
   if (request.dry_run) return checkUnlocked(operation, {request.id.service}, request.lock_wait);
   if (request.confirm) CCTL_CHECK(request.confirm(seen.host, outcome.stops));
-  // The instance still serves meanwhile, and no lock is held.
+  // Wait for running jobs first, while the instance still serves and no lock is held.
   if (!imports) CCTL_CHECK(awaitRunsOnData(operation, seen));
   const auto work = [&](Change& change) -> Result<ChangeEnd> {
     Lease& lease = change.lease(request.id.service);
@@ -308,8 +310,8 @@ Result<DataOutcome> exportData(Operation& operation, const DataRequest& request)
   return outcome;
 }
 
-// The archive is unpacked and verified beside the data before the instance stops. On a disk that is
-// mounted there, that can only be inside the data, where the instance must not see it.
+// The archive is unpacked and verified beside the data before the instance stops. If the data
+// directory is a mount point, it must be unpacked inside it, so the instance stops first.
 Result<DataOutcome> importData(Operation& operation, const DataRequest& request) {
   connectForChange(operation, {request.id.service}, Need::kPlaced);
   CCTL_TRY(const auto layout, layoutOf(operation, request));

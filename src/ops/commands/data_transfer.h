@@ -12,7 +12,7 @@ struct DataRequest : ChangeOptions {
   bool live = false;     // an export that neither locks nor stops the instance
   std::string volume{};  // an import replaces only this one
   bool if_new = false;   // an import replaces no files, and leaves a deployed instance alone
-  // Asked before the lock. An error ends the command.
+  // Asks the operator, before the lock is taken. An error ends the command.
   std::function<Result<void>(const HostName& host, bool stops)> confirm{};
 };
 

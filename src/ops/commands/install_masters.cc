@@ -126,7 +126,8 @@ Result<std::string> supplyMasters(Operation& operation, const Connections& hosts
   return bundleDigest(bundle);
 }
 
-// The master's binary, which is this build, answers in text. Such a login has not tried its key.
+// Whether a failed login already says what to do. The master's binary reports it as text. Such a
+// login has failed before it tried its key.
 bool hasOwnAdvice(const std::string& problem) {
   return problem.find(ssh::kKeyExchangeAdvice) != std::string::npos ||
          problem.find(ssh::kPenaltyAdvice) != std::string::npos;
@@ -200,8 +201,8 @@ Result<std::string> awaitLeader(Operation& operation) {
               kMasterService);
 }
 
-// An install must work when the previous masters are lost. It makes every route anew, except those
-// of the skipped hosts.
+// The masters' known ways to log in to each host. If the previous masters are lost, an install
+// finds them all anew, except those of the skipped hosts.
 Result<MasterRoutes> routesToKeep(Operation& operation, const MasterRecord& record,
                                   const std::vector<HostName>& skipped) {
   Result<MasterRoutes> routes = knownRoutes(operation, record);
@@ -212,7 +213,8 @@ Result<MasterRoutes> routesToKeep(Operation& operation, const MasterRecord& reco
   return MasterRoutes();
 }
 
-// Going back may be meant, so this is no refusal.
+// Warns if the installed masters are newer than this build. It does not refuse, because going back
+// may be meant.
 Result<void> warnOfNewerMasters(Operation& operation, const Version& own) {
   CCTL_TRY(const Desired installed, readDesired(operation.registers, ServiceName(kMasterService)));
   if (areMastersNewer(installed.version, own.str()))
@@ -225,7 +227,8 @@ Result<void> warnOfNewerMasters(Operation& operation, const Version& own) {
   return {};
 }
 
-// Of `bundle`'s certificate, so that a renewed one restarts the masters.
+// The digest of the bundle's certificate. It is part of the masters' spec, so that a renewal
+// restarts them.
 std::string certificateDigest(const Bundle& bundle) {
   const auto found = bundle.find(std::string("files/") + kBundledTlsCert);
   return found == bundle.end() ? "" : sha256Hex(found->second).substr(0, 12);
@@ -318,7 +321,7 @@ Result<MastersOutcome> uninstallMasters(Operation& operation, const MastersReque
     if (!retired.failed.empty()) return fail(describeHostErrors(retired.failed));
     for (const Placed& one : retired.removed) outcome.masters.push_back(one.host);
   }
-  // From here on, no command authorizes the keys again.
+  // Clear the record first, so that no other command authorizes the keys again.
   if (!record.keys.empty()) CCTL_CHECK(replaceMasterRecord(operation.registers, record, {}));
   operation.events.phase("removing the masters' keys and files");
   MasterRoutes unused;
@@ -339,7 +342,8 @@ HostErrors revokeMastersOn(Operation& operation, const std::vector<HostConnectio
   if (watched.empty()) return errors;
   const MasterRecord record = readMasterRecord(operation.registers).value_or(MasterRecord());
   if (record.keys.empty()) return errors;
-  // They may share their home directory with one of `hosts`.
+  // Authorize the keys again on the remaining hosts, which may share a home directory with one of
+  // `hosts`.
   for (const auto& [host, error] : authorizeOn(operation, watched, record, unused))
     operation.events.warning(host.str(), withoutHost(host, error.message));
   for (const HostConnection* host : hosts)

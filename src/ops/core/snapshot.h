@@ -31,10 +31,10 @@
 namespace cctl::ops {
 
 struct HostState {
-  std::string address;                              // to publish
+  std::string address;                              // the address to publish
   std::vector<protocol::InstanceStatus> instances;  // of this service
-  WallTime now{};                                   // by its clock; a master does not know it
-  std::optional<uint64_t> disk_free{};              // bytes, for a user other than root
+  WallTime now{};                       // by the host's clock; unset in a master's snapshot
+  std::optional<uint64_t> disk_free{};  // bytes, for a user other than root
 };
 
 enum class LockStatus {
@@ -67,7 +67,8 @@ struct Snapshot {
   std::map<HostName, Loss> lost{};   // known only to a master
   std::map<Placed, Millis> holds{};  // flapping instances, and how long they stay withdrawn
   Details details{};
-  // For a deploy or a move: the generations against its rendering, and the files of new instances.
+  // Only for a deploy or a move: each generation compared with the new rendering, and the files of
+  // new instances.
   std::vector<ObservedInstance> compared{};
   std::map<InstanceId, std::vector<FileDifference>> new_files{};
   std::optional<HostName> data_host{};   // of a guest: where the owner of its data is placed
@@ -102,7 +103,7 @@ Endpoint readyEndpoint(const Placed& where, const std::string& address, const Ve
                        const std::map<std::string, int>& ports,
                        const std::string& primary_probe = {});
 
-// Its difference from today's rendering is left unknown.
+// Converts a host's report. The difference from today's rendering is left unknown.
 ObservedInstance observedFrom(const HostName& host, const protocol::InstanceStatus& status);
 
 // Who stopped the instance and when, if an operator did.

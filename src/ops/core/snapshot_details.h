@@ -15,7 +15,7 @@ enum class Why {
   kProposed,   // a change that is rolled back if a dependent service fails with it
   kChanged,    // a change that stays
   kRestored,   // the earlier endpoints are back
-  kLookedFor,  // no change: catching up on one that an earlier command did not finish
+  kLookedFor,  // no change; it completes one that an earlier command did not finish
 };
 
 // How a dependent service takes new endpoints.
@@ -29,7 +29,7 @@ struct Reaction {
 
 // A generation whose files have old endpoints.
 struct StaleInstance : OldGeneration {
-  bool is_lost = false;                // none of its endpoints serves, so it has nothing to keep
+  bool is_lost = false;                // none of the endpoints in its files serves
   std::vector<ServiceName> emptied{};  // dependencies whose last endpoint leaves its config
 };
 
@@ -38,11 +38,13 @@ struct Renderings {
   std::string digest{};  // of today's endpoints
   std::vector<StaleInstance> stale{};
   std::map<Placed, Error> unknown{};  // kBadInput: it cannot be rendered with today's endpoints
-  bool is_deferred = false;   // to another operation, which has withdrawn all of a dependency
+  // another operation has withdrawn all of a dependency, and will do this
+  bool is_deferred = false;
   bool is_postponed = false;  // this command starts the service later, and running ones wait
-  // Of the instances that once did not stay ready with these endpoints.
+  // The instances that once did not stay ready with these endpoints, and now accept them.
   std::set<int> accepting{};
-  std::optional<Error> refusal{};  // one still does not, so the others keep the old endpoints
+  // an instance still fails with them, so the others keep the old ones
+  std::optional<Error> refusal{};
 };
 
 struct Details {
@@ -50,8 +52,8 @@ struct Details {
   std::set<HostName> unstaged{};       // failover candidates that lack the release, spec or values
   bool has_stale_routes = false;       // the ingress has those of another spec
   std::set<HostName> stale_proxies{};  // of the ingress: they have another table than the registry
-  // Of the snapshot without a service. "alerts" or "views"; neither if a view has to be tried
-  // again.
+  // By host, which of "alerts" and "views" are outdated; neither if a view has to be tried again.
+  // Only the snapshot without a service has this.
   std::map<HostName, std::vector<std::string>> stale_settings{};
 };
 

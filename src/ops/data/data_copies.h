@@ -20,8 +20,8 @@ struct DataListing {
   HostErrors missed;
 };
 
-// Of one service, or of all if `service` is empty. Empty directories are listed only for the owner
-// of a stateful instance.
+// Lists the data directories of one service, or of all if `service` is empty. An empty directory is
+// listed only on the host that owns a stateful instance's data.
 [[nodiscard]] Result<DataListing> listData(Operation& operation, const std::string& service);
 
 }  // namespace cctl::ops

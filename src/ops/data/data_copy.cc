@@ -71,7 +71,8 @@ Result<void> copyData(const Effects& effects, const Move& move, const std::strin
     if (!*sent) return fail(sent->error());
     return {};
   };
-  // The first deadline also bounds the upload, whose size is unknown. A dead link ends it.
+  // The first deadline also covers the upload, whose size is unknown, so it is long. A dead
+  // connection still ends the wait.
   const auto staged = target->shim->call<protocol::DataSummary>(
       protocol::DataWriteRequest{
           .instance = ref, .caller = effects.caller(), .compressed = compressed, .account = user},

@@ -7,14 +7,16 @@
 
 namespace cctl::ops {
 
-// A shim sends a heartbeat every 10 s.
+// How long a copy may be silent. A shim sends a heartbeat every 10 s.
 constexpr Millis kCopySilence{120'000};
 
-// A slow disk pauses the whole connection, which must not delay the renewal of the lock.
+// Opens a separate connection for a copy. A slow disk pauses a whole connection, and must not delay
+// the renewal of the lock.
 [[nodiscard]] Result<std::unique_ptr<HostConnection>> copyConnection(Operation& operation,
                                                                      const HostName& name);
 
-// In a dry run, a host may have no shim yet, or one that cannot tell. It then counts as empty.
+// Asks a host about an instance's data. In a dry run, a host without a suitable shim counts as
+// having none.
 [[nodiscard]] Result<protocol::DataInfo> inspectData(Operation& operation, const HostName& name,
                                                      const protocol::DataInfoRequest& request);
 
@@ -24,8 +26,9 @@ constexpr Millis kCopySilence{120'000};
                                               const protocol::DataSummary& copy,
                                               const std::string& volume = {});
 
-// The target verifies the copy and sets its own data aside. The source is only read. It is no error
-// if the source has no data directory. Blocks until the copy is in place.
+// Copies an instance's data to its new host, and blocks until it is in place. The target verifies
+// the copy and sets its own data aside. The source is only read, and need not have a data
+// directory.
 [[nodiscard]] Result<void> copyData(const Effects& effects, const Move& move,
                                     const std::string& user);
 

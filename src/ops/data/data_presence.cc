@@ -106,7 +106,8 @@ bool keepsVolumes(const Intent& intent) {
             std::ranges::none_of(container->mounts, &HostMount::create)));
 }
 
-// A dump fits any path, but files come back as they were.
+// The advice for data whose path has changed. A dump can be loaded at any path, but a backup of
+// files is restored to the old one.
 std::string stepsToShift(const Manifest& manifest, const InstanceId& id,
                          const protocol::ShiftedPlace& place) {
   if (manifest.backup && !manifest.backup->dump.empty())
@@ -125,8 +126,9 @@ std::string stepsToShift(const Manifest& manifest, const InstanceId& id,
   return fmt::format("run 'clusterctl stop {}', {}, deploy, and start it", id, move);
 }
 
-// A stopped instance may get the new path, because a restore or an operator can still fill it.
-// Another image may well look somewhere else entirely.
+// Refuses a changed path that names an empty directory beside the data. It allows that for a
+// stopped instance, which an operator can still fill, and for another image, which may keep its
+// data elsewhere.
 Result<void> checkNotShifted(const Operation& operation, const Planned& planned,
                              const Placed& where, const protocol::ShiftedPlace& place) {
   const Intent& intent = planned.intent;
@@ -193,7 +195,7 @@ Result<void> checkVolumesKept(Operation& operation, const Planned& planned, cons
     refusals.add(checkNotShifted(operation, planned, where, *one.shifted));
 
   std::set<std::string> left(storage.left.begin(), storage.left.end());
-  // The source of a move was not asked about its mounts.
+  // Ignore mounts, because the source of a move was not asked about them.
   if (const auto& container = planned.intent.manifest().container)
     for (const HostMount& mount : container->mounts) left.erase(mount.host);
   left.merge(displaced);
@@ -212,7 +214,8 @@ Result<void> checkVolumesKept(Operation& operation, const Planned& planned, cons
   return refusals.result();
 }
 
-// A move copies no mount. The source is asked only if that matters, because its disk may hang.
+// Refuses a move if a mount has files on the source and none on the target, because a move copies
+// no mount. The source is asked only if that matters, because its disk may hang.
 Result<void> checkMountsFollow(Operation& operation, const Intent& intent, const Move& move) {
   const protocol::StorageUse use = protocol::storageUseOf(intent.manifest().container, true);
   std::vector<std::string> paths = writtenMounts(use.mounts);
@@ -231,7 +234,7 @@ Result<void> checkMountsFollow(Operation& operation, const Intent& intent, const
   if (paths.empty()) return {};
   CCTL_TRY(const auto source, examine(operation, {move.id, move.from}, use));
   Refusals refusals;
-  // Neither `drain` nor `migrate` moves a stopped instance, so the advice is a deploy.
+  // The advice is a deploy, because neither `drain` nor `migrate` moves a stopped instance.
   for (const std::string& path : paths)
     if (std::ranges::count(source.storage.filled, path) > 0 || source.storage.displaced_by == path)
       refusals.add(
@@ -292,7 +295,7 @@ Result<Placement> checkDataPresent(Operation& operation, const Planned& planned)
     const auto handover = intent.handovers.find(where.instance);
     const bool is_moved = handover != intent.handovers.end();
     const bool is_source = is_moved && handover->second.from == where.host;
-    // What the target of a move had before does not count.
+    // Skip the target of a move, because the copy replaces what it has.
     const bool is_target = is_moved && !is_source;
     if (is_target && !intent.without_data) continue;
     CCTL_TRY(const HostConnection* host, operation.fleet.await(where.host));
@@ -325,7 +328,8 @@ Result<void> requireData(const Effects& effects, const Planned& planned) {
   Operation& operation = effects.operation();
   CCTL_TRY(Placement accepted, checkDataPresent(operation, planned));
   CCTL_CHECK(keepFilesForVolumes(operation, planned));
-  // A replica set must run in order to be restored. It gets no clients before that.
+  // A replica set must run to be restored, so it may start empty. It gets no clients before the
+  // restore.
   for (const Placed& one : itemsOf<StartStep>(planned.plan)) {
     if (std::ranges::count(planned.intent.awaiting_restore, one) == 0) continue;
     CCTL_TRY(
@@ -347,7 +351,8 @@ Result<void> checkDataPresent(Operation& operation, const Manifest& manifest, co
   if (!manifest.stateful || host->asleep) return {};
   CCTL_TRY(const Snapshot snapshot,
            observeService(operation, manifest.service, std::vector{where.host}));
-  if (snapshot.current(where.host, where.instance.index) != nullptr) return {};  // its shim decides
+  // its shim does this check
+  if (snapshot.current(where.host, where.instance.index) != nullptr) return {};
   CCTL_TRY(const DataOwners owners, readDataOwners(operation.registers, manifest.service));
   CCTL_TRY(const auto found,
            examine(operation, where, protocol::storageUseOf(manifest.container, true)));

@@ -9,11 +9,11 @@ namespace cctl::ops {
 // the intent gives that data up. Warns of other volumes that it leaves. Returns the directories
 // that their shims must then accept.
 [[nodiscard]] Result<Placement> checkDataPresent(Operation& operation, const Planned& planned);
-// The same under the lock, where it has them accepted.
+// Like checkDataPresent(), but under the lock. It also has the shims accept those directories.
 [[nodiscard]] Result<void> requireData(const Effects& effects, const Planned& planned);
 
-// The same for a one-off command, whose files would later pass for the data. A host that was
-// installed again cannot know that by itself.
+// kRefused if a one-off command would run without the instance's data, because its files would
+// later be taken for that data. A reinstalled host cannot know that by itself.
 [[nodiscard]] Result<void> checkDataPresent(Operation& operation, const Manifest& manifest,
                                             const Placed& where);
 

@@ -7,7 +7,7 @@ namespace cctl::ops {
 
 std::vector<std::string> lastingPathsOf(const Manifest& manifest) {
   if (!manifest.container) {
-    // The program can also write beside its `shared` paths.
+    // Add the whole directory, because the program can also write beside its `shared` paths.
     std::vector<std::string> paths = lastingPaths(manifest.shared);
     if (manifest.stateful || !paths.empty()) paths.emplace_back(".");
     return paths;

@@ -6,14 +6,14 @@
 
 namespace cctl::ops {
 
-// The paths of its data directory that are meant to last. "." stands for all.
+// The paths in the service's data directory whose files should be kept. "." stands for all.
 std::vector<std::string> lastingPathsOf(const Manifest& manifest);
 
 class FileSurvey {
  public:
   explicit FileSurvey(Operation& operation) : operation_(operation) {}
 
-  // Empty also if the host cannot be inspected; see failures().
+  // Asks the instance's host about its files. The result is empty if that fails; see failures().
   protocol::DataInfo inspect(const Placed& where, const protocol::DataInfoRequest& request);
   // One file of each path, for each instance that has any, such as "uploads/1.png on host1". Logs
   // and caches do not count.

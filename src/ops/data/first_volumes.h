@@ -8,10 +8,11 @@
 
 namespace cctl::ops {
 
-// kRefused if not all of them can come along, or if a migration would run before they have.
+// Checks that a new volume can take over the container's files. kRefused if not all can be copied,
+// or if a migration would run before that.
 [[nodiscard]] Result<void> checkFirstVolumes(Operation& operation, const Planned& planned);
 
-// Has the hosts keep those files when the plan stops their containers.
+// Tells the hosts to keep those files when the plan stops their containers.
 [[nodiscard]] Result<void> keepFilesForVolumes(Operation& operation, const Planned& planned);
 
 // A host fills a volume when the instance starts there. kRefused if a hook would use the volume

@@ -9,8 +9,8 @@
 namespace cctl::ops {
 namespace {
 
-// A service that gets `processes` leaves its data to the first of them that keeps files. Otherwise,
-// the command, the image and the volumes tell.
+// Whether `fresh` is the successor of `other`. If `other` has become an application, its first
+// process that keeps files is. Otherwise their commands, images and volumes are compared.
 bool takesPlaceOf(Operation& operation, const Manifest& fresh, const ServiceName& other,
                   const Desired& desired) {
   const Inventory& inventory = operation.inventory();
@@ -26,7 +26,8 @@ bool takesPlaceOf(Operation& operation, const Manifest& fresh, const ServiceName
   return spec && program(spec->manifest) == program(fresh);
 }
 
-// An import keeps the times of files to the second, so it differs once either side has written.
+// Whether the former service's files differ from the imported copy. An import keeps the times of
+// files to the second, so the two differ once either side has written.
 bool differsFromImport(Operation& operation, FileSurvey& survey, const Placement& former,
                        const ServiceName& fresh, const DataOwners& imported) {
   const auto state_of = [&](const Placed& where) {
@@ -55,7 +56,7 @@ Result<std::map<ServiceName, bool>> findFormerNames(Operation& operation, FileSu
   for (const auto& [service, desired] : all) {
     if (desired.placement.empty() || operation.inventory().services.contains(service)) continue;
     CCTL_TRY(const DataOwners owners, readDataOwners(operation.registers, service));
-    // An import lacks what the former service writes afterwards.
+    // Skip a service whose data was imported, unless it still runs and has written since.
     if (!imported.empty() && (stoppedIndexes(desired).size() == desired.placement.size() ||
                               !takesPlaceOf(operation, fresh, service, desired) ||
                               !differsFromImport(operation, survey, placementOf(service, desired),

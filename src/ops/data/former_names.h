@@ -6,8 +6,9 @@
 
 namespace cctl::ops {
 
-// The deployed services with data that have left the inventory, and whether `fresh` plainly takes
-// the place of each. Empty if it keeps no data, or has got its data by an import.
+// Finds the deployed services with data that have left the inventory. The value says whether
+// `fresh` is clearly that service under a new name. Empty if `fresh` keeps no data, or has imported
+// its data.
 [[nodiscard]] Result<std::map<ServiceName, bool>> findFormerNames(Operation& operation,
                                                                   FileSurvey& survey,
                                                                   const Manifest& fresh);

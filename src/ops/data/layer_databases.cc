@@ -17,7 +17,8 @@ Placement placesOfDiscardedLayers(const Planned& planned) {
   for (const Wave& wave : planned.plan.waves)
     for (const Step& step : wave.steps)
       for (const OldGeneration& one : endedBy(step)) ending.insert(one.place().instance);
-  // A hook also runs for a stopped instance, whose databases wait for their volume.
+  // Include stopped instances, because a hook runs for them too, and their databases are not yet in
+  // the volume.
   if (planned.intent.isRollout()) ending.insert(planned.plan.held.begin(), planned.plan.held.end());
   Placement places = placementOf(planned.intent.service(), planned.snapshot.desired);
   std::erase_if(places, [&](const Placed& one) {
@@ -47,7 +48,7 @@ Result<void> checkLayerDatabases(Operation& operation, const Planned& planned) {
       });
   Refusals refusals;
   for (size_t i = 0; i < places.size(); ++i) {
-    // A host that does not answer still sets its databases aside.
+    // Ignore a host that does not answer. Its shim sets the databases aside anyway.
     protocol::LayerDatabases found = answers[i].value_or(protocol::DataInfo()).layer_databases;
     if (found.empty()) continue;
     const std::string name = places[i].instance.text();

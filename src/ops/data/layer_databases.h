@@ -6,8 +6,8 @@
 
 namespace cctl::ops {
 
-// Names each, and where the host sets it aside. kRefused if a new volume is meant to keep one, and
-// would start without it.
+// Warns of each database in a layer that the plan discards, and says where the host sets it aside.
+// kRefused if a new volume is meant to keep one, and would start without it.
 [[nodiscard]] Result<void> checkLayerDatabases(Operation& operation, const Planned& planned);
 
 }  // namespace cctl::ops

@@ -11,9 +11,10 @@ std::vector<std::string> writtenMounts(const std::vector<HostMount>& mounts);
 // Whether its data directory is meant to last.
 bool keepsFiles(const Manifest& manifest);
 
-// Each is empty if there is nothing to say.
+// Each of these warnings is empty if it does not apply.
 
-// If this process of an application inherits storage, as an earlier process does.
+// Warns if two processes of an application inherit the same storage keys, and so get separate
+// files.
 std::string inheritedStorageWarning(const Inventory& inventory, const Manifest& manifest);
 // For the removal of a service whose stateful instances have data.
 std::string removedDataWarning(const Snapshot& snapshot);

@@ -19,7 +19,7 @@ namespace {
 using release::ArchiveEntry;
 using PathSteps = std::vector<std::string>;
 
-// As tar does, it takes an absolute name as a relative one.
+// Splits an entry's name into its parts. As in tar, an absolute name counts as a relative one.
 Result<PathSteps> pathStepsOf(std::string_view name) {
   PathSteps steps;
   for (size_t at = 0, end = 0; at < name.size(); at = end + 1) {
@@ -48,7 +48,7 @@ Result<void> checkLayout(const VolumeLayout& layout, const std::set<std::string>
   return {};
 }
 
-// The shim's format nests its entries, and a tar archive may list them in any order.
+// Reorders the entries: the shim's format nests them, but a tar archive may list them in any order.
 class TarConverter {
  public:
   TarConverter(release::ArchiveReader& tar, const DataSink& sink,
@@ -60,7 +60,7 @@ class TarConverter {
     if (!entry)
       return fail(Code::kBadInput, "it has no entries; to import nothing, pack an empty directory");
     CCTL_TRY(const PathSteps first, pathStepsOf(entry->name));
-    // The data directory of a container is always like this.
+    // An export of a container's data begins with a directory of root that has mode 0700.
     const bool may_be_export =
         first.empty() && entry->user.number == 0 && (entry->mode & 0777) == 0700;
     putHeader(packed::kDirectory, "",

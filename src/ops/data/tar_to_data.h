@@ -13,7 +13,7 @@ using DataSink = std::function<Result<void>(std::string_view)>;
 // What an archive for a container must look like, so that its files end up in the volumes.
 struct VolumeLayout {
   std::set<std::string> volumes;
-  std::string only{};  // the archive has the contents of this one; empty: a directory for each
+  std::string only{};  // the one volume that the archive holds; empty: a directory for each
 };
 
 // The output is complete only if the whole archive is intact, and has the `layout`. kBadInput

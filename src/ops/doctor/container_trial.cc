@@ -13,8 +13,9 @@ namespace {
 
 constexpr size_t kTrialPeersTried = 3;
 
-// An SSH server that the host itself reaches, so that a failure is the container's. Each host
-// begins with its successor, because sshd limits the connections that have not logged in.
+// Chooses an SSH server for the container to connect to. The host itself must reach it, so that a
+// failure is the container's. Each host begins with the next one, because sshd limits the
+// connections that have not logged in.
 void chooseTrialPeer(HostConnection& host, HostPool& fleet, const std::vector<HostName>& peers,
                      protocol::ContainerTrialRequest& request, const CancelToken* cancel) {
   const auto own = static_cast<size_t>(std::ranges::find(peers, host.name) - peers.begin());

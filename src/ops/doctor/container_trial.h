@@ -7,8 +7,9 @@
 
 namespace cctl::ops {
 
-// The reply is empty if no service with `image` may run there, or if the shim is too old. The
-// container connects to one of `peers`, which `fleet` must have begun.
+// Starts a trial container on the host. The reply is empty if no service with `image` may run
+// there, or if the shim is too old. The container connects to one of `peers`, to which `fleet` must
+// be connecting.
 [[nodiscard]] Result<protocol::ContainerTrialReply> tryContainer(HostConnection& host,
                                                                  HostPool& fleet,
                                                                  const std::vector<HostName>& peers,

@@ -11,7 +11,8 @@
 namespace cctl::ops {
 namespace {
 
-// systemd's own default, which only the largest processes reach.
+// A limit on the size of cores that needs no warning. It is systemd's default, which only the
+// largest processes reach.
 constexpr uint64_t kAmpleCollectorLimit = uint64_t{32} << 30;
 
 Finding hostWarning(const HostName& host, Trouble trouble, std::string detail = {},
@@ -19,7 +20,8 @@ Finding hostWarning(const HostName& host, Trouble trouble, std::string detail = 
   return {host, trouble, Level::kWarning, std::move(detail), std::move(names)};
 }
 
-// apport's limit is `limits.core` itself, and it deletes a larger core instead of cutting it.
+// Whether the host's collector would drop a large core. apport's limit is `limits.core` itself, and
+// it deletes a larger core instead of cutting it.
 bool losesLargeCores(const Manifest& manifest, const protocol::DoctorReply& reply) {
   const uint64_t wanted = manifest.limits.core.value_or(0);
   if (wanted == 0 || manifest.container) return false;

@@ -44,7 +44,8 @@ Remedies forUnreachableHost(const Finding& finding) {
 }
 
 Remedies forFullDisk(const Finding& finding, const std::string& instruction) {
-  // Releases are below ROOT, whose file system has no path in a finding.
+  // The finding has a path only for a file system other than ROOT's, where pruning releases would
+  // not help.
   if (!finding.detail.empty()) return byHand(instruction);
   return byHand(instruction +
                 "; `clusterctl release prune --keep 2` removes old releases, and `keep_releases` "
@@ -62,7 +63,7 @@ Remedies forPipedCores(const Finding& finding) {
 }
 
 Remedies forMissingUser(const std::string& user) {
-  // `useradd 4711` would create a user of that name.
+  // A numeric user needs other advice, because `useradd 4711` would create a user of that name.
   const bool is_id = user.find_first_not_of("0123456789") == std::string::npos;
   return byHand(
       fmt::format("create it there (useradd --system {}), or name another in the manifest",

@@ -5,7 +5,7 @@
 
 namespace cctl::ops {
 
-// Never empty.
+// The remedies for a finding of `doctor`. There is always at least one.
 Remedies forFinding(const Inventory& inventory, const Finding& finding);
 
 NextStep regainQuorumStep();

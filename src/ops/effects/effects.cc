@@ -8,7 +8,7 @@
 namespace cctl::ops {
 namespace {
 
-// A request that takes as long as the instance's own timeouts allow.
+// Sends a request that may take as long as the instance's own timeouts allow.
 template <typename Reply, typename Request>
 Result<Reply> sendSlow(HostPool& hosts, const HostName& name, const Request& request,
                        int generation, const CancelToken* cancel,
@@ -27,7 +27,8 @@ Result<Reply> sendSlow(HostPool& hosts, const HostName& name, const Request& req
   });
 }
 
-// A paused writer that read the old revision then fails to write on top of it.
+// Rewrites a register unchanged. A paused command that has read the old revision then fails to
+// write.
 Result<void> raiseRevision(registry::Registers& registers, const std::string& key) {
   for (int attempt = 0; attempt < 20; ++attempt) {
     CCTL_TRY(const protocol::RegisterValue value, registers.read(key));
@@ -97,12 +98,13 @@ Result<protocol::StopReply> Effects::hold(const Placed& where, const CancelToken
 Result<protocol::StopReply> Effects::remove(const Placed& where, bool data_moved) const {
   const protocol::ForgetRequest request{operation_.ref(where.instance), caller(), data_moved};
   auto reply = sendSlow<protocol::StopReply>(operation_.fleet, where.host, request, 0, nullptr);
-  // The shim may have been killed between removing it and saying so.
+  // Not found counts as success: the shim may have been killed after the removal and before its
+  // reply.
   if (!reply && reply.error().code == Code::kNotFound) return protocol::StopReply{};
   return reply;
 }
 
-// Never repeated: the first signal may have arrived.
+// This request is never repeated, because the first signal may have arrived.
 Result<void> Effects::signal(const Placed& where, int number, Millis timeout) const {
   CCTL_TRY(HostConnection * host, operation_.fleet.await(where.host));
   const protocol::SignalRequest request{operation_.ref(where.instance),
@@ -128,7 +130,8 @@ protocol::ReconfigureRequest Effects::rewriting(const Placed& where,
   request.private_files = files.private_files;
   request.sets_backup = true;
   request.backup = files.backup;
-  // Only a service with `reload` or `backup` can get another spec without a new generation.
+  // Send the spec only with `reload` or `backup`. No other service can change its spec within a
+  // generation.
   if (files.reload || files.reload_signal != 0 || files.backup) {
     request.spec_digest = files.spec_digest;
     request.facts = files.facts;

@@ -48,7 +48,7 @@ class Effects {
                                                          const Manifest& manifest,
                                                          const std::vector<int>& avoid) const;
   [[nodiscard]] Result<void> prepare(const HostName& host, protocol::GenerationSpec spec) const;
-  // Called every few seconds during a wait, which its error ends. The instance goes on starting.
+  // A check that runs every few seconds during a start. Its error ends the wait, but not the start.
   using Guard = std::function<Result<void>()>;
   // Generation 0 is the current one. Blocks until it is ready or has failed. For `in_handover`, see
   // protocol::StopRequest.

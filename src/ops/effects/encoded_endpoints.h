@@ -13,7 +13,7 @@ class EncodedEndpoints {
   const protocol::NamedService& whole() const { return whole_; }
   // The patch that turns the list of `before` into this one.
   std::string patchFrom(const EncodedEndpoints& before) const;
-  // `patches` must lead to this list.
+  // The message that updates a host by `patches`, which must lead to this list.
   protocol::PatchedService patched(std::vector<std::string> patches) const;
   // Whether patches of this size save enough to risk a second round trip after a mismatch.
   bool isWorthPatching(size_t patch_bytes) const;

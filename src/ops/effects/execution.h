@@ -27,11 +27,12 @@ struct Execution {
   Operation& operation;
   const Effects effects;
   Lease* const lease = nullptr;
-  const RunSetting setting;  // new generations are rendered from it
+  const RunSetting setting;  // the source of the new generations' renderings
   const Limits limits;
   // Called before anything is undone, while the failed instances can still be inspected.
   std::function<void(const Progress&, const Error&)> before_undo{};
-  // If set, a moved instance is only written to the registry, and this pushes it.
+  // If set, the steps write a moved instance only to the registry, and call this to push its
+  // endpoints.
   std::function<void()> push_moved{};
 };
 

@@ -8,7 +8,7 @@
 namespace cctl::ops {
 namespace {
 
-constexpr Millis kViews{5'000};    // what those being written are waited for, to be told of
+constexpr Millis kViews{5'000};    // the wait for views that are being written
 constexpr Millis kReload{35'000};  // a reload has 30 s
 constexpr Millis kSettingsPoll{50};
 
@@ -50,7 +50,7 @@ protocol::ViewKind encodeKind(ViewKind kind) {
   return protocol::ViewKind::kPlain;
 }
 
-// Those that this host is to write.
+// The request with the views that this host should write.
 protocol::ViewsRequest encodeViews(const std::vector<View>& views, const HostName& host) {
   protocol::ViewsRequest request;
   for (const View& view : views) {
@@ -63,7 +63,8 @@ protocol::ViewsRequest encodeViews(const std::vector<View>& views, const HostNam
   return request;
 }
 
-// `empty`: nothing is asked for. A shim from before there was such a thing has none to take away.
+// Warns if a host has rejected its alerts or views. An old shim that does not know the request is
+// no cause for a warning if the list is `empty`.
 void warnOfSetting(Operation& operation, const HostConnection& host, std::string_view what,
                    const Result<protocol::Empty>& reply, bool empty) {
   if (reply || (reply.error().code == Code::kBadInput && empty)) return;
@@ -134,7 +135,7 @@ std::vector<std::string> settingsBehind(const Inventory& inventory, const HostNa
   return behind;
 }
 
-// By host, those of the views that `which` is about.
+// Asks the hosts about their views of the service, and returns the list `which` of each reply.
 static std::map<HostName, std::string> viewsThatAre(
     std::vector<std::string> protocol::StaleViewsReply::*which, Operation& operation,
     const ServiceName& service, const CancelToken* cancel, Millis patience) {

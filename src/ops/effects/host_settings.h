@@ -7,36 +7,36 @@
 
 namespace cctl::ops {
 
-// Gives the hosts that are connected what the inventory wants of their shims beside services: the
-// programs of `alerts`, and `views`. A shim that has them already does nothing. A warning for each
-// that did not take them: they never fail an operation.
+// Sends the inventory's `host_exec` alerts and `views` to these hosts, as far as they are
+// connected. A shim that has them already does nothing. A host that fails causes only a warning.
 void pushHostSettings(Operation& operation, const std::vector<HostName>& hosts,
                       CheckoutUse use = CheckoutUse::kIfCurrent);
 
-// What of them these hosts have not as the inventory wants it: "alerts", "views". A host that
-// cannot tell is left out.
+// For each host, which of "alerts" and "views" differ from the inventory. A host that cannot tell
+// is omitted.
 std::map<HostName, std::vector<std::string>> settingsBehind(
     Operation& operation, const std::vector<HostConnection*>& hosts,
     CheckoutUse use = CheckoutUse::kIfCurrent);
-// The same, and with an empty list each host that cannot tell, or has a view that a push would
-// retry.
+// Like settingsBehind(). It also has an empty list for each host that cannot tell, or that has a
+// failed view which a push would retry.
 std::map<HostName, std::vector<std::string>> settingsToPush(
     Operation& operation, const std::vector<HostConnection*>& hosts,
     CheckoutUse use = CheckoutUse::kIfCurrent);
 std::vector<std::string> settingsBehind(const Inventory& inventory, const HostName& host,
                                         const protocol::SettingsReply& has);
 
-// By host, why its views of the service may still send their readers to
-// what was before the last change. Those being written are waited for, and so are, for `patience`,
-// those that failed: they are tried again. Hosts that are out of reach are left out.
+// For each host with an outdated view of the service, the reason. It waits for views that are being
+// written, and up to `patience` for failed ones, which the shim retries. Unreachable hosts are
+// omitted.
 constexpr Millis kViewTries{5'000};
 std::map<HostName, std::string> staleViews(Operation& operation, const ServiceName& service,
                                            const CancelToken* cancel, Millis patience = kViewTries);
-// The same of those whose readers could not be told of the next change.
+// For each host with a view of the service that could not follow the next change, the reason.
 std::map<HostName, std::string> brokenViews(Operation& operation, const ServiceName& service,
                                             const CancelToken* cancel);
 
-// The views that these hosts cannot write, and why. Those being written are waited for a while.
+// The views that these hosts cannot write, and why. It waits briefly for those that are being
+// written.
 std::map<HostName, std::vector<std::string>> failingViews(
     Operation& operation, const std::vector<HostConnection*>& hosts);
 

@@ -16,7 +16,8 @@ namespace {
 using NamedServices = std::vector<protocol::NamedService>;
 using NamedRevisions = std::map<std::string, uint64_t>;
 
-// A frame has room for 4 MiB. A service with more than this goes alone.
+// The most bytes of endpoints in one request. A frame has room for 4 MiB, so a service with more is
+// sent alone.
 constexpr size_t kNamesAtOnce = 1U << 20;
 
 // Sends at least one request: its reply tells whether the host could write its files.
@@ -39,7 +40,8 @@ Result<protocol::Empty> sendNames(HostConnection& host, const NamedServices& ser
   return first_error;
 }
 
-// Only of the lists that were pushed to this shim, and whose files are untouched.
+// The revisions that the host has, as far as they were pushed to this shim and their files are
+// untouched.
 Result<NamedRevisions> intactRevisionsOn(HostConnection& host) {
   CCTL_TRY(const auto has,
            host.shim->call<protocol::NamesReply>(protocol::NamesRequest{"", true, true},
@@ -71,8 +73,9 @@ Result<protocol::Empty> sendPatch(HostConnection& host, const protocol::NamesPat
   return sendNames(host, whole);
 }
 
-// Hosts ignore revisions below their own, so a change would succeed without reaching any client.
-// Revisions of an earlier incarnation do no harm, because every new one is higher.
+// Fails if a host has newer endpoints than the registry, which happens after a restore. Hosts
+// ignore revisions below their own, so a change would reach no client. Revisions of an earlier
+// incarnation of the registry do no harm, because every new one is higher.
 Result<void> refuseRestoredRegistry(registry::Registers& registers, const NamedServices& stored,
                                     const NamedRevisions& on_hosts) {
   NamedRevisions known;

@@ -11,10 +11,11 @@ struct EndpointChange {
   ServiceEndpoints after;
 };
 
-// Both return the hosts that did not take the endpoints.
+// Both functions return the hosts that did not accept the endpoints.
 
-// After a change of one service. Hosts that have the list `before` get only the difference. Without
-// `change`, it reads the current list, and hosts that already have that get only its revision.
+// Pushes one service's endpoints after a change. Hosts that have the list `before` get only the
+// difference. Without `change`, it reads the current list, and hosts that already have that get
+// only its revision.
 [[nodiscard]] Result<HostErrors> pushNames(Operation& operation, const ServiceName& service,
                                            const std::vector<HostName>& hosts,
                                            const EndpointChange* change = nullptr);

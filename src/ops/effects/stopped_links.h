@@ -5,8 +5,8 @@
 
 namespace cctl::ops {
 
-// Call it under the service's lock, after an operator's stop. It cannot fail: the links of a host
-// that misses it wait as in any other outage.
+// Tells the hosts that an operator has stopped the service. Call it under the service's lock. It
+// cannot fail: on a host that misses it, links wait as in any other outage.
 void pushStopToLinks(Operation& operation, const ServiceName& service);
 
 }  // namespace cctl::ops

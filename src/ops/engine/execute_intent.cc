@@ -86,7 +86,8 @@ bool mayStopMembers(const Intent& intent, const Snapshot& snapshot) {
           intent.action == Action::kRestart || intent.action == Action::kPause);
 }
 
-// Before its members start, so that nobody publishes an empty replica set.
+// Records that a replica set awaits a restore. That must precede the start of its members, so that
+// nobody publishes an empty one.
 Result<void> markAwaitedRestore(Operation& operation, const Planned& part) {
   const Intent& intent = part.intent;
   const bool awaits = intent.manifest().isReplicaSet() && !intent.awaiting_restore.empty();
@@ -97,8 +98,9 @@ Result<void> markAwaitedRestore(Operation& operation, const Planned& part) {
   return {};
 }
 
-// `drain` marks the host before it reads placements, and a rollout writes its placement before it
-// reads the marks. At least one sees the other.
+// Refuses to place an instance on a host that is being drained. `drain` marks the host before it
+// reads placements, and a rollout writes its placement before it reads the marks, so at least one
+// sees the other.
 Result<void> checkNotDrained(Operation& operation, const Planned& part) {
   Placement arriving = part.intent.instances;
   std::erase_if(arriving, [&](const Placed& one) {
@@ -114,8 +116,8 @@ Result<void> checkNotDrained(Operation& operation, const Planned& part) {
   return {};
 }
 
-// The placement says who owns an instance's data, so that is recorded before the instance leaves
-// it. A service that has left the inventory has no manifest to say whether it is stateful.
+// Records the owners of data in data/S before their instances leave the placement, which has said
+// that so far. A service that has left the inventory has no manifest to say whether it is stateful.
 Result<void> keepOwners(Operation& operation, const Planned& part) {
   const Intent& intent = part.intent;
   const Placement leaving =
@@ -130,7 +132,8 @@ Result<void> keepOwners(Operation& operation, const Planned& part) {
                      : Result<void>();
 }
 
-// A deploy brings the values of its inventory, and a move takes the recorded ones along.
+// The secrets and variables to stage. A deploy brings those of its inventory, and a move takes the
+// recorded ones along.
 Result<ValueUpdate> valueUpdateOf(const Execution& run, const Planned& part) {
   const RunSetting& setting = run.setting;
   CCTL_TRY(RolloutValues values,
@@ -191,7 +194,8 @@ Result<void> markBegun(const Execution& run, const Planned& part) {
   return checkNotDrained(operation, part);
 }
 
-// What an earlier run of the same rollout had done is not undone, so not all is as before it.
+// Corrects the outcome of an undo that has resumed an earlier run. The instances that the earlier
+// run had replaced stay, so not all is as before.
 void noteEarlierRun(const Planned& part, PlanOutcome& outcome) {
   std::optional<Error>& error = outcome.error;
   const std::vector<InstanceId>& kept = part.plan.kept;
@@ -209,7 +213,8 @@ void noteEarlierRun(const Planned& part, PlanOutcome& outcome) {
                remediesText(forOpenChange(factsOf(part.snapshot, part.intent.setting.inventory))))};
 }
 
-// Only values that a rollout has proven replace those that a failover would use.
+// Commits the staged values if the rollout has succeeded, and otherwise drops them. So a failover
+// uses only proven values.
 Result<void> keepValues(const Execution& run, const Planned& part, const PlanOutcome& outcome) {
   const Intent& intent = part.intent;
   const bool is_canary =
@@ -225,7 +230,8 @@ Result<void> keepValues(const Execution& run, const Planned& part, const PlanOut
   return {};
 }
 
-// Of a removal, the registry keeps only what could not be removed.
+// Writes the outcome to desired/S. After a removal, that keeps only the instances that could not be
+// removed.
 Result<void> recordOutcome(const Execution& run, const Planned& part, const DesiredEdit& edit) {
   const bool removes = part.intent.action == Action::kRemove;
   run.operation.reached(removes ? "delete keys" : "record");
@@ -246,7 +252,7 @@ Result<void> recordOutcome(const Execution& run, const Planned& part, const Desi
 
 PlanOutcome commit(const Execution& run, const Planned& part, PlanOutcome outcome) {
   noteEarlierRun(part, outcome);
-  if (!outcome.error)  // of a recovery, which goes on although an old generation has not returned
+  if (!outcome.error)  // only a recovery succeeds although an undo has failed
     for (const Error& one : outcome.results.undo_errors)
       run.operation.events.warning("", one.message);
   Result<void> recorded = part.intent.isRollout() ? keepValues(run, part, outcome) : Result<void>();
@@ -263,7 +269,8 @@ PlanOutcome commit(const Execution& run, const Planned& part, PlanOutcome outcom
   return outcome;
 }
 
-// A removal cannot be undone, so it waits until the later parts have succeeded.
+// Takes the final removal out of a plan. It cannot be undone, so it runs after the later parts have
+// succeeded.
 Wave takeRemoval(Plan& plan) {
   if (plan.waves.empty() || plan.waves.back().steps.empty()) return {};
   std::vector<Step>& steps = plan.waves.back().steps;
@@ -273,7 +280,8 @@ Wave takeRemoval(Plan& plan) {
   return removal;
 }
 
-// Other instances that fail stay on their hosts, for the operator to inspect.
+// Removes the new instances of a scale-up that have failed. Failed instances of other commands stay
+// on their hosts, for the operator to inspect.
 void removeFailedAdditions(const Execution& run, Progress& progress) {
   if (progress.lock_lost) return;
   const Placement failed = std::exchange(progress.discarded_alone, {});
@@ -286,8 +294,7 @@ PlanOutcome notBegun() {
 
 bool hasEndedEarly(const Progress& progress) { return progress.error || progress.spent; }
 
-// Until every part has gone through, none is committed. The rollout then stays open, and is a
-// problem.
+// If one part has not finished, commits none. The rollout then stays open, and `status` reports it.
 void commitAllOrNone(std::span<const Planned> parts, std::vector<PlanOutcome>& outcomes) {
   const auto unfinished = std::ranges::find(outcomes, false, &PlanOutcome::went_through);
   if (unfinished == outcomes.end()) return;
@@ -320,7 +327,8 @@ Result<Planned> planIntent(Operation& operation, Intent intent,
   for (const DisturbedWork& work : findDisturbedWork(planned.snapshot.generations(), planned.plan))
     operation.warnOnce(work.where.instance.text(),
                        disturbanceText(work, planned.intent.manifest()));
-  if (planned.intent.isRollout()) return planned;  // it has the rest among its checks
+  // decide_checks.cc has the following checks for a rollout
+  if (planned.intent.isRollout()) return planned;
   CCTL_CHECK(checkMembersAllow(planned));
   if (const std::string text = degradedWarning(planned); !text.empty())
     operation.warnOnce(planned.intent.service().str(), text);

@@ -9,8 +9,8 @@
 
 namespace cctl::ops {
 
-// Changes nothing. The same command changes the `earlier` services first, so their endpoints are
-// predicted.
+// Observes the service and plans the intent. It changes nothing. The same command changes the
+// `earlier` services first, so their endpoints are predicted.
 [[nodiscard]] Result<Planned> planIntent(Operation& operation, Intent intent,
                                          const std::set<ServiceName>& earlier = {});
 

@@ -21,7 +21,8 @@
 namespace cctl::ops {
 namespace {
 
-// The shim verifies the program when it starts it.
+// Whether each host has the release. Its content is not checked, because the shim verifies the
+// program at each start.
 std::vector<Result<bool>> haveRelease(Operation& operation, const RunSetting& setting,
                                       const std::vector<HostName>& hosts) {
   const protocol::OfferRequest offer{setting.manifest->service.str(), setting.version.str(),
@@ -36,7 +37,8 @@ std::vector<Result<bool>> haveRelease(Operation& operation, const RunSetting& se
   });
 }
 
-// It copies from host to host, and so reads no source.
+// Copies the secrets and variables from their keepers to further hosts. It reads no secret's
+// source.
 Result<HostErrors> copyValues(const Effects& effects, const Desired& desired,
                               const RunSetting& deployed, const std::vector<HostName>& hosts) {
   Operation operation = effects.operation();
@@ -49,8 +51,9 @@ Result<HostErrors> copyValues(const Effects& effects, const Desired& desired,
                                 effects.caller()});
 }
 
-// `intent` has instances with the same target, and the limits. A repair never applies an edit of a
-// manifest. Those that needed no new generation count as started.
+// Gives instances their recorded target. `intent` has instances with the same target, and the
+// limits. A repair never applies an edit of a manifest. Instances that needed no new generation
+// count as started.
 Result<PlanOutcome> renew(Operation& operation, Lease& lease, const Desired& desired,
                           Intent intent) {
   const Effects effects(operation, lease);
@@ -74,7 +77,7 @@ Result<PlanOutcome> renew(Operation& operation, Lease& lease, const Desired& des
   for (const ObservedInstance& one : planned.plan.kept_running)
     outcome.results.started.try_emplace(one.id,
                                         Running{one.host, one.generation, one.version, one.ports});
-  // A deploy could not prove its spec while all instances were stopped.
+  // Record the spec as good now. Its deploy could not, because all instances were stopped.
   if (target == deployedTarget(desired) && planned.snapshot.published.empty() &&
       outcome.failures.empty() && !outcome.results.started.empty() &&
       std::ranges::count(desired.good, target.spec, &GoodSpec::spec) == 0)
@@ -161,7 +164,8 @@ std::vector<Result<void>> rollEach(Operation& operation, Lease& lease, const Sna
     if (!error && outcome->results.started.contains(one.id)) started.insert(one.id.index);
     if (one.kind == Wrong::kOutdated) (!error || has_failed ? tried : untried).insert(one.host);
   }
-  // For what an older build has deployed, the record of the skip is what allows another try.
+  // Keep the record of a skipped host that was not tried. For a deploy by an older build, only that
+  // record leads to another try.
   for (const HostName& host : untried) tried.erase(host);
   for (const DesiredEdit& edit : {recordRenewals(started, failed), forgetSkips(tried)})
     if (const auto recorded = recordEdit(operation, snapshot.service, edit); !recorded)

@@ -21,8 +21,8 @@ std::vector<Result<void>> stageEach(const Effects& effects, const Snapshot& snap
 // The repair of missing and outdated instances, one at a time.
 std::vector<Result<void>> rollEach(Operation& operation, Lease& lease, const Snapshot& snapshot,
                                    const std::vector<Drift>& differences);
-// Starts instances that needsRenewal() names. One that an operator had stopped stays stopped if it
-// fails, so that no boot starts its previous generation.
+// Starts the instances that needsRenewal() names. If one that an operator had stopped fails, it
+// stays stopped, so that no boot starts its previous generation.
 [[nodiscard]] Result<PlanOutcome> startRenewed(Operation& operation, Lease& lease,
                                                const Desired& desired, const Placement& instances,
                                                bool without_data = false);

@@ -8,7 +8,7 @@
 namespace cctl::ops {
 namespace {
 
-// The first failure is the batch's.
+// Reconfigures one batch, and returns its first failure.
 Result<void> runBatch(const Execution& run, const Snapshot& snapshot, OnChange action,
                       const std::vector<StaleInstance>& batch, FollowProgress& followed) {
   if (batch.empty()) return {};
@@ -31,13 +31,15 @@ Result<void> runBatch(const Execution& run, const Snapshot& snapshot, OnChange a
   return {};
 }
 
-// A fault of one host says nothing against the endpoints, unless the change can be rolled back.
+// Whether the other instances may go on after this result. A fault of one host says nothing against
+// the endpoints. A full disk still ends a change that can be rolled back.
 bool sparesOthers(Why why, const Result<void>& done) {
   return done || done.error().code == Code::kUnreachable || done.error().code == Code::kTimeout ||
          (done.error().code == Code::kNoSpace && why != Why::kProposed);
 }
 
-// A failed restart or check is noticed, but a failed reload is not.
+// Warns of a reload with an empty list of endpoints. A program may reject that and keep its old
+// config, and without a `check` nothing would notice.
 void warnOfEmptyLists(const Execution& run, const std::vector<StaleInstance>& reloaded) {
   if (run.manifest().check) return;
   for (const StaleInstance& one : reloaded)
@@ -104,7 +106,7 @@ void followBatch(const Execution& run, const Snapshot& snapshot, FollowProgress&
 
 Result<void> endFollowing(const Execution& run, const Snapshot& snapshot,
                           FollowProgress& progress) {
-  // A refusal counts only while others wait.
+  // Record refusals only while other instances still have the old endpoints.
   if (progress.behind.empty()) progress.cleared.merge(std::exchange(progress.refusing, {}));
   if (!progress.refusing.empty() || !snapshot.desired.refused_by.empty())
     CCTL_CHECK(recordEdit(

@@ -7,10 +7,11 @@
 
 namespace cctl::ops {
 
-// Rewrites what needs no signal. The rest is pending, unless the snapshot says that it must wait.
+// Rewrites the files of the instances that need no signal or restart. The others become `pending`,
+// unless the snapshot postpones them.
 FollowProgress beginFollowing(const Execution& run, const Snapshot& snapshot);
-// After a failure that speaks against the endpoints, only instances with nothing to keep stay
-// pending.
+// Reloads or restarts the next batch. If the new endpoints are to blame for a failure, it goes on
+// only with instances whose old endpoints are all gone.
 void followBatch(const Execution& run, const Snapshot& snapshot, FollowProgress& progress);
 // Records which instances have refused the endpoints.
 [[nodiscard]] Result<void> endFollowing(const Execution& run, const Snapshot& snapshot,

@@ -14,7 +14,7 @@
 namespace cctl::ops {
 namespace {
 
-// A master holds a guest's lock for a moment when it repairs something.
+// The least wait for a guest's lock, which a master holds briefly during a repair.
 constexpr Millis kLeastGuestLockWait = std::chrono::seconds(30);
 
 struct StoppedGuest {
@@ -23,7 +23,8 @@ struct StoppedGuest {
   std::vector<InstanceId> instances;
 };
 
-// Visitors lose the guests with routes last, so that those serve while a worker finishes its task.
+// The order in which guests stop. Those with routes come last, so that visitors are served while a
+// worker finishes its task.
 std::vector<ServiceName> inOrderOfStops(const std::vector<ServiceName>& guests,
                                         const ServiceMap& services) {
   std::vector<ServiceName> order = stopOrder(services, {guests.begin(), guests.end()});
@@ -45,14 +46,16 @@ Result<void> runUnderGuestLock(Operation& operation, const RunSetting& setting, 
   return fail(failure.unreachable ? Code::kUnreachable : Code::kFailed, "{}", failure.text());
 }
 
-// A lost host is given up with all that runs there.
+// Stops the guests on the owner's host. It does nothing if that host is lost, because all that runs
+// there is given up.
 Result<void> stopGuestsOf(Operation& operation, const Placed& owner,
                           std::vector<StoppedGuest>& stopped) {
   if (operation.inventory().findHost(owner.host) == nullptr || !operation.fleet.await(owner.host))
     return {};
   CCTL_TRY(const auto all, readAllDesired(operation.registers));
   const std::vector<ServiceName> guests = guestsOf(all, owner.instance.service);
-  Operation own = operation;  // it caches the manifests, which this command may still change
+  // a copy, so that the caller caches no manifest that it may still change
+  Operation own = operation;
   CCTL_TRY(const ServiceMap* services, servicesAsDeployed(own));
   for (const ServiceName& guest : inOrderOfStops(guests, *services)) {
     Intent intent{Action::kPause, plainSetting(own, *services, guest)};
@@ -70,7 +73,8 @@ Result<void> stopGuestsOf(Operation& operation, const Placed& owner,
   return {};
 }
 
-// A start ends the handover mark, and undoing that start does not bring the mark back.
+// Sets the handover mark again on guests that are down. Their start has removed it, and undoing
+// that start does not restore it.
 Result<void> markAgainIfDown(Operation& operation, const StoppedGuest& guest) {
   CCTL_TRY(const Snapshot snapshot,
            observeService(operation, guest.service, std::vector{guest.host}));
@@ -117,7 +121,8 @@ Result<std::optional<Error>> changeData(Operation& operation, const DataChange& 
   if (!done && stopped.empty()) return fail(done.error());
 
   Operation rest = operation;
-  if (operation.isCancelled()) rest.cancel = nullptr;  // this serves the interrupt
+  // the guests must start again, also after an interrupt
+  if (operation.isCancelled()) rest.cancel = nullptr;
   Refusals down;
   for (const StoppedGuest& guest : stopped) down.add(markAgainIfDown(rest, guest));
   for (const Placed& owner : change.owners)

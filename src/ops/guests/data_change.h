@@ -24,23 +24,25 @@
 namespace cctl::ops {
 
 struct DataChange {
-  std::vector<Placed> owners{};     // that have guests, and where their data is now
+  // the instances that have guests, on the hosts that have their data now
+  std::vector<Placed> owners{};
   std::unique_ptr<Change> locks{};  // of the guests that the command had not locked
   std::set<ServiceName>
       later{};  // guests that stay stopped, because the command replaces them next
 };
 
-// Call it under the locks of `owners`.
+// Locks the guests of `owners`. The caller must hold the owners' locks.
 [[nodiscard]] Result<DataChange> lockGuests(Operation& operation, const std::vector<Placed>& owners,
                                             const std::string& action, Millis wait);
 
-// An error is that of `work`, or means that it was not called. Otherwise the result is the error of
-// guests that do not run again, if there are any.
+// Stops the guests, calls `work`, and starts them again. An error is that of `work`, or means that
+// it was not called. Otherwise the result is the error of the guests that did not start, if there
+// are any.
 [[nodiscard]] Result<std::optional<Error>> changeData(Operation& operation,
                                                       const DataChange& change,
                                                       const std::function<Result<void>()>& work);
 
-// kPartial, with both messages.
+// Combines the error of a change with that of guests that stay down, as kPartial.
 Error withGuestsDown(const std::optional<Error>& error, const Error& guests);
 
 }  // namespace cctl::ops

@@ -45,7 +45,7 @@ void warnOfRun(Operation& operation, const Placed& data, const Manifest& job) {
 
 }  // namespace
 
-// Each round asks for all jobs again, because another run may begin during the wait.
+// Each round asks about all jobs again, because another run may begin during the wait.
 Result<void> awaitRunsOnData(Operation& operation, const Placed& data) {
   CCTL_TRY(const ServiceMap* services, servicesAsDeployed(operation));
   CCTL_TRY(const HostConnection* host, operation.fleet.await(data.host));

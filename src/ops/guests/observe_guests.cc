@@ -17,7 +17,8 @@
 namespace cctl::ops {
 namespace {
 
-// A deploy finds this out by starting the program, but a move could not be undone by then.
+// Checks that the host has a program that the manifest names by an absolute path. A deploy would
+// notice that at the start, but a move cannot be undone by then.
 Result<void> checkProgramOfHost(Operation& operation, HostConnection& host,
                                 const Manifest& manifest) {
   if (manifest.container) return {};
@@ -28,7 +29,8 @@ Result<void> checkProgramOfHost(Operation& operation, HostConnection& host,
   return fail(Code::kRefused, "the host has no program {}", program);
 }
 
-// The paths in its owner's data arrive only with the move.
+// The guest's manifest without its mounts of the owner's data. Those paths exist on the new host
+// only after the move, so they cannot be checked before.
 Manifest withoutMountsOfData(Manifest guest, const std::string& root) {
   if (guest.container)
     std::erase_if(guest.container->mounts, [&](const HostMount& mount) {
@@ -68,7 +70,8 @@ Result<void> checkGuestFits(Operation& operation, const Desired& desired,
 
 Result<void> checkGuestsFit(Operation& caller, const Placed& owner,
                             const std::set<ServiceName>& except) {
-  Operation operation = caller;  // it caches the manifests, which this command may still change
+  // a copy, so that the caller caches no manifest that it may still change
+  Operation operation = caller;
   CCTL_TRY(const auto all, readAllDesired(operation.registers));
   Refusals refusals;
   for (const ServiceName& guest : guestsOf(all, owner.instance.service)) {

@@ -15,7 +15,7 @@ namespace {
 constexpr Millis kGuestPatience = std::chrono::minutes(5);
 constexpr Millis kGuestPoll{200};
 
-// The leader may be at the same work, so this waits for the lock.
+// Starts one guest. It waits for the lock, because the leader may be repairing the same guest.
 Result<void> repairGuest(Operation& operation, const ServiceName& guest, const Desired& desired,
                          const HostName& home) {
   std::set<HostName> hosts = recordedHosts(desired, {});
@@ -30,14 +30,15 @@ Result<void> repairGuest(Operation& operation, const ServiceName& guest, const D
   for (const Drift& one : done.repaired)
     if (one.kind == Wrong::kApart) operation.events.phase(one.repaired);
   if (done.locked_by) return fail(*done.locked_by);
-  // A program that was started and is not ready has had its warning. Its host keeps trying.
+  // A program that was started and is not ready has already caused a warning, and its shim keeps
+  // trying.
   for (const InstanceFailure& one : done.failures)
     if (one.unreachable || !one.cause.message.empty()) return fail(Code::kFailed, "{}", one.text());
   return {};
 }
 
-// The guests stay down until the owner's interrupted move is confirmed to its host, or its
-// interrupted rollback is closed. If that fails, their start says so.
+// Completes the owner's interrupted move, or closes its interrupted rollback, because its guests
+// stay down until then. If that fails, their start reports it.
 void recoverOwner(Operation& operation, const ServiceName& owner, const HostName& home) {
   if (operation.inventory().findHost(home) == nullptr) return;
   operation.fleet.begin({home}, Need::kPlaced);
@@ -91,7 +92,7 @@ Result<void> startGuests(Operation& caller, const ServiceName& owner,
       CCTL_CHECK(repairGuest(operation, guest, desired, *home));
       return awaitGuest(operation, guest, desired, *home);
     };
-    // A stopped owner has not taken its new data, or its new host, into use yet.
+    // The guests of a stopped owner wait, because it has not yet used its new data or its new host.
     if (isStopped(all->at(owner), 0)) {
       if (stoppedIndexes(desired).empty() && (dataHostOf(desired) != home || !start()))
         operation.warnOnce(

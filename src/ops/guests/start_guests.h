@@ -7,8 +7,8 @@
 
 namespace cctl::ops {
 
-// Repairs each guest as `sync` would, so this also completes an interrupted change of the data.
-// kPartial if one is not at work afterwards.
+// Starts the guests of `owner`, as `sync` would. So it also completes an interrupted change of the
+// data. kPartial if a guest does not run afterwards.
 [[nodiscard]] Result<void> startGuests(Operation& caller, const ServiceName& owner,
                                        const std::set<ServiceName>& except = {});
 

@@ -15,9 +15,11 @@ using protocol::kLeastAnswers;
 constexpr int kDefaultErrorPercent = 50;
 constexpr Millis kDefaultAnswerWait{10'000};
 constexpr Millis kLongestAnswerWait{30'000};  // while the new instances have had no good answer
-// Longer than a proxy sets an instance aside, so that it has had a second chance.
+// How long an instance must hang to count as failed. That is longer than a proxy sets it aside, so
+// it has had a second chance.
 constexpr Millis kHangsForGood{45'000};
-// The rate is an estimate, so a rollout also waits if it expects a few answers too few.
+// A rollout waits if it expects this share of the answers that it needs, because the rate is only
+// an estimate.
 constexpr double kHopefulShare = 0.7;
 constexpr Millis kShortestRateSpan{500};
 constexpr uint64_t kLeastOutageErrors = 4;
@@ -39,7 +41,8 @@ bool isWorse(const AnswerEvidence& evidence, double limit) {
                                     limit) == protocol::Standing::kFails;
 }
 
-// A quiet site needs longer to show enough errors. A few good answers rule those out.
+// Whether the new instances may be failing every request. A quiet site needs longer to show enough
+// errors, but a few good answers rule that out.
 bool mayAllFail(const AnswerEvidence& evidence, Millis waited) {
   const Answers& fresh = evidence.fresh;
   const Millis left = kLongestAnswerWait - waited;
@@ -127,7 +130,8 @@ void AnswerTally::takePast(const std::vector<protocol::ServerTraffic>& servers) 
   }
 }
 
-// The requests in progress, divided by their rate, are the mean time of an answer.
+// Whether the old instances answered quickly. The requests in progress, divided by their rate, give
+// the mean time of an answer.
 bool AnswerTally::wereOldPrompt() const {
   double rate = 0;
   for (size_t i = 0; i < std::min(old_past_.size(), protocol::kAnswerWindows.size()); ++i)
@@ -135,8 +139,8 @@ bool AnswerTally::wereOldPrompt() const {
   return asNumber(old_in_progress_) <= rate * secondsOf(kHangsForGood) / 3;
 }
 
-// A proxy finds a hang only beside a peer that answers. Without one, the old instances' past
-// counts.
+// How long the new instances have answered nothing. A proxy detects a hang only beside a peer that
+// answers, so this compares with the old instances' past instead.
 Millis AnswerTally::freshSilence() const {
   if (!first_request_ || first_request_->failed_at_once || fresh_since_.succeeded > 0 ||
       inProgress(fresh_since_) < protocol::kLeastUnanswered)
@@ -147,7 +151,8 @@ Millis AnswerTally::freshSilence() const {
   return 2 * beside.succeeded > beside.total ? elapsed_ - first_request_->at : Millis(0);
 }
 
-// The past of a proxy that answers late is of no use: it may mix both versions at one address.
+// A proxy's earlier counts are used only at the first reading. Later, they may mix both versions at
+// one address.
 void AnswerTally::take(const Counts& counts, Millis now) {
   const bool is_first = !began_;
   began_ = began_.value_or(now);
@@ -197,7 +202,7 @@ AnswerEvidence AnswerTally::evidence() const {
     else if (i < first && evidence.latest.total < kLeastAnswers)
       evidence.latest += old_since_[i];
   }
-  // One request in a short time is no rate.
+  // A rate needs more than one request, or a longer time.
   const uint64_t seen = evidence.old.total + fresh_since_.total;
   double rate = seen < 2 ? 0 : asNumber(seen) / secondsOf(std::max(elapsed_, kShortestRateSpan));
   protocol::RecentAnswers past = old_past_;
@@ -213,7 +218,8 @@ AnswerEvidence AnswerTally::evidence() const {
         old_past_[window],
         static_cast<uint64_t>(asNumber(fresh_past.total) * (1 / first_share_ - 1)));
   if (is_sticky_) evidence.fair_total = static_cast<uint64_t>(fair_past + fair_since_);
-  // A window of the past would dilute an outage that has just begun.
+  // Add no older answers if the old instances have just begun to fail, because those would hide
+  // that.
   const bool is_outage =
       evidence.latest.errors >= kLeastOutageErrors && evidence.latest.succeeded == 0;
   if (evidence.latest.total < kLeastAnswers && !is_outage)

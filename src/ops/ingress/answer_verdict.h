@@ -12,15 +12,18 @@
 namespace cctl::ops {
 
 struct AnswerEvidence {
-  protocol::Answers fresh{};   // of the new instances
-  protocol::Answers old{};     // of the others, since five minutes before the rollout
-  protocol::Answers latest{};  // the last of those before the first error of a new instance
-  protocol::Answers beside{};  // those from that error to the last one
+  protocol::Answers fresh{};  // the answers of the new instances
+  protocol::Answers old{};    // of the others, since five minutes before the rollout
+  // the old instances' last answers before the first error of a new instance
+  protocol::Answers latest{};
+  protocol::Answers beside{};  // their answers between the new instances' first and last error
   double rate = 0;             // requests a second that the new instances can expect
   // On a sticky route, the new instances get no old sessions, and so an unusual mix of requests.
-  // Their errors then count against this fair part of all requests.
+  // Their errors then count against this number: the requests that an even spread would have given
+  // them.
   uint64_t fair_total = 0;
-  // Of a new instance. It stays 0 if the old ones are slow too, as with long polls.
+  // How long a new instance has left requests unanswered. It stays 0 if the old ones are slow too,
+  // as with long polls.
   Millis hanging_for{0};
   // The old version accepts a GET of a route's path, and the new one rejects it.
   bool rejects_route = false;
@@ -51,13 +54,15 @@ class AnswerTally {
   using Addresses = std::set<std::string>;
   using Counts = std::map<HostName, std::vector<protocol::ServerTraffic>>;  // by proxy
 
-  // An earlier command has started the instances at `fresh`.
+  // `fresh` are the addresses of new instances that an earlier command has started, such as a
+  // canary.
   explicit AnswerTally(Addresses fresh = {}, bool is_sticky = false)
       : fresh_(std::move(fresh)), is_sticky_(is_sticky) {}
 
-  // A proxy may be missing. `now` is the time since any fixed moment.
+  // Adds one reading of the proxies' counters. A proxy may be missing. `now` is the time since any
+  // fixed moment.
   void take(const Counts& counts, Millis now);
-  // Until the next open(), both versions may answer at these addresses.
+  // Ignores these addresses until the next open(), because both versions may answer there.
   void suspend(Addresses addresses) { suspended_ = std::move(addresses); }
   // New instances answer at these addresses from now on. They and the earlier ones get `share` of
   // the requests.
@@ -76,8 +81,9 @@ class AnswerTally {
   protocol::RecentAnswers fresh_past_;
   protocol::RecentAnswers old_past_;
   protocol::Answers fresh_since_;
-  std::vector<protocol::Answers> old_since_;            // one for each take()
-  std::optional<std::pair<size_t, size_t>> failed_in_;  // the first and last with a new one's error
+  std::vector<protocol::Answers> old_since_;  // one for each take()
+  // the first and the last take() with an error of a new instance
+  std::optional<std::pair<size_t, size_t>> failed_in_;
   Millis hanging_for_{0};
   uint64_t old_in_progress_ = 0;  // at the first take()
   struct FirstRequest {           // to a new instance

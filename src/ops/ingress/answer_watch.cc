@@ -56,7 +56,7 @@ bool AnswerWatch::isMixed(const Wave& wave) const {
           std::holds_alternative<StartStep>(wave.steps.front()));
 }
 
-// A proxy that has failed to answer is not waited for again.
+// Reads the proxies' counters. A proxy that has once failed to answer is not asked again.
 void AnswerWatch::count(const AnswerTally::Addresses& renewed) {
   std::erase_if(proxies_, [&](const HostName& host) { return run_.operation.deaf.contains(host); });
   AnswerTally::Counts counts;
@@ -98,7 +98,8 @@ void AnswerWatch::beforeStep(const Wave& wave, size_t index, const Progress& pro
           one != progress.published.end() && one->state == EndpointState::kReady)
         old_ = instanceAt(*one);
   if (index == 0 && (is_mixed || !has_counted_)) count();
-  // Otherwise the old instance still runs at the verdict, and is asked only if that matters.
+  // Visit the old instance now if this wave ends it before the verdict. Otherwise it is visited
+  // later, and only if that matters.
   const bool ends_old_first = is_mixed || !std::holds_alternative<StartStep>(wave.steps.front());
   if (index == 0 && ends_old_first && tally_.evidence().old.succeeded >= protocol::kLeastAnswers)
     visitOld();

@@ -16,7 +16,8 @@ class AnswerWatch {
   // Judges the instances that an earlier command has started, such as a canary.
   [[nodiscard]] Result<void> begin(Progress& progress);
   void beforeStep(const Wave& wave, size_t index, const Progress& progress);
-  // Fails if the new instances are worse, and if its wait is interrupted.
+  // Call it after each step. It fails if the new instances answer worse, or if its wait is
+  // interrupted.
   [[nodiscard]] Result<void> afterStep(const Wave& wave, size_t index, Progress& progress);
 
  private:

@@ -8,15 +8,15 @@ namespace cctl::ops {
 
 std::vector<HostName> proxyHostsOf(const Inventory& inventory);
 
-// Omits the hosts that do not answer.
+// Asks each proxy for its counters. Omits the hosts that do not answer.
 std::map<HostName, protocol::TrafficReply> askProxies(Operation& operation,
                                                       const std::vector<HostName>& hosts,
                                                       const protocol::TrafficRequest& request);
-// The same, added up.
+// The sum of those proxies' counters.
 protocol::TrafficReply totalTraffic(Operation& operation, const std::vector<HostName>& hosts,
                                     const protocol::TrafficRequest& request);
 
-// As ServerTraffic::address has it.
+// An endpoint's address in the form of ServerTraffic::address.
 inline std::string serverAddress(const std::string& address, int port) {
   return fmt::format("{}:{}", address, port);
 }

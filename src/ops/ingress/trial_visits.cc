@@ -27,7 +27,8 @@ int statusOfVisit(const Execution& run, const Running& instance, const HttpProbe
   return reply ? reply->status : 0;
 }
 
-// Empty if the manifest has no name that the program must know.
+// The host name with which to visit the program. Empty if the manifest has none that the program
+// must know.
 std::string siteNameFor(const Manifest& manifest, const HttpProbe& probe) {
   if (!probe.host.empty()) return probe.host;
   for (const HttpRoute& route : manifest.routes)
@@ -51,7 +52,8 @@ Running instanceAt(const Endpoint& endpoint) {
           .ports = {endpoint.ports.begin(), endpoint.ports.end()}};
 }
 
-// Both versions get the same requests, so any name can stand for a wildcard.
+// Requests the path of each route. Any name can stand for a wildcard, because both versions get the
+// same requests.
 RouteStatuses visitRoutes(const Execution& run, const Running& instance) {
   RouteStatuses statuses;
   for (const HttpRoute& route : run.manifest().routes) {
@@ -88,7 +90,8 @@ Result<void> checkPastRedirect(const Execution& run, const Running& instance,
   get.host = siteNameFor(run.manifest(), *probe);
   const Timer timer(run.operation.runtime(), run.manifest().health.start_timeout);
   int status = statusOfVisit(run, instance, get);
-  // A healthy program may fail for the name localhost, but then the old version does so too.
+  // Without a site's name, an error counts only if the old version has none. A healthy program may
+  // fail for the name localhost.
   const bool counts = !get.host.empty() || (status >= 500 && oldVersionAnswers(run, get));
   while (status >= 500 && counts) {
     if (timer.passed())

@@ -16,7 +16,8 @@ struct Rejection {
   std::string text{};     // empty: there is none
   bool is_fault = false;  // false: another 4xx has become 401 or 403, as when an API gains a login
 };
-// Pure. It prefers a fault.
+// Pure. Compares the statuses of both versions. If several routes differ, it returns one that is a
+// fault.
 Rejection findRejection(const RouteStatuses& old, const RouteStatuses& fresh);
 
 // A framework may redirect to HTTPS before any of the application's code runs. If the readiness

@@ -15,13 +15,13 @@ namespace {
 
 using ProbedSizes = std::map<HostName, std::optional<HostSize>>;
 
-// A HostStatus or a SizeReport.
+// `Figures` is a HostStatus or a SizeReport.
 template <typename Figures>
 HostSize sizeFrom(const Figures& figures) {
   return {figures.memory_total, figures.cpus, diskSpaceOf(figures.disk_free, figures.disk_total)};
 }
 
-// Has an entry for each of `hosts`.
+// Asks the hosts for their sizes. The result has an entry for each of `hosts`.
 ProbedSizes probeSizes(Operation& operation, const std::vector<HostName>& hosts) {
   KnownSizes& known = *operation.sizes;
   std::vector<HostName> missing = hosts;
@@ -35,12 +35,12 @@ ProbedSizes probeSizes(Operation& operation, const std::vector<HostName>& hosts)
     const std::vector<HostConnection*> connected = connectedOf(operation.fleet, missing, errors);
     for (const auto& [host, error] : errors)
       sizes[host] = hasNoShim(error) ? std::optional(HostSize()) : std::nullopt;
-    // Naming a service with few instances keeps the replies short.
+    // Ask only about the masters' service, which has few instances, to keep the replies short.
     for (const auto& [host, report] : probeAll(operation, connected, kMasterService))
       sizes[host] = report ? std::optional(sizeFrom(report->status)) : std::nullopt;
   }
   lock.lock();
-  // A host of unknown size may get its shim later in the command.
+  // Do not cache an unknown size, because the host may get its shim later in the command.
   for (const auto& [host, size] : sizes)
     if (size != HostSize()) known.probed.emplace(host, size);
   for (const HostName& host : hosts)
@@ -48,7 +48,8 @@ ProbedSizes probeSizes(Operation& operation, const std::vector<HostName>& hosts)
   return sizes;
 }
 
-// Empty if no leader answers, or if it or the relaying shim is older than 0.10.0.
+// The sizes that the leader knows. Empty if no leader answers, or if it or the relaying shim is
+// older than 0.10.0.
 std::map<HostName, HostSize> sizesFromLeader(Operation& operation) {
   KnownSizes& known = *operation.sizes;
   std::unique_lock lock(known.mutex);
@@ -64,7 +65,7 @@ std::map<HostName, HostSize> sizesFromLeader(Operation& operation) {
   return sizes;
 }
 
-// Returns whether a host has turned out to be silent.
+// Enters the sizes into the occupancy. Returns whether a host has turned out to be silent.
 bool enterSizes(const ProbedSizes& sizes, Occupancy& occupancy) {
   bool is_any_silent = false;
   for (const auto& [host, size] : sizes) {
@@ -107,7 +108,8 @@ void chooseBySize(Operation& operation, const Inventory& inventory, const Manife
       std::ranges::all_of(probeSizes(operation, choose()), has_room))
     return;
   measureHosts(operation, eligibleHosts(inventory, manifest), occupancy);
-  // The leader may reach a host that this command cannot.
+  // Choose again if a chosen host does not answer: the leader may reach a host that this command
+  // cannot.
   for (bool is_outdated = true; is_outdated;)
     is_outdated = enterSizes(probeSizes(operation, choose()), occupancy);
 }

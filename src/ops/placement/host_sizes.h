@@ -15,14 +15,14 @@ namespace cctl::ops {
 // a dry run, the size of a host without a shim stays unknown.
 void measureHosts(Operation& operation, const std::vector<HostName>& hosts, Occupancy& occupancy);
 
-// Calls `choose`, which returns the hosts that it has chosen, until the sizes in the occupancy bear
-// its last choice out. A service with limits needs all hosts of its place. For another only disks
-// matter, so the other hosts are measured only if a chosen one is short of space.
+// Calls `choose`, which returns the hosts that it has chosen, and measures those, until its choice
+// no longer changes. For a service with limits, all hosts of its place are measured. Otherwise only
+// disks matter, so the other hosts are measured only if a chosen one is short of space.
 void chooseBySize(Operation& operation, const Inventory& inventory, const Manifest& manifest,
                   Occupancy& occupancy, const std::function<std::vector<HostName>()>& choose);
 
-// The bounds of the hosts that have more than one of `starts`. `parallel` is the operator's bound,
-// or 0 for one that follows from each host's CPUs.
+// How many instances each host may start at once, for the hosts that have more than one of
+// `starts`. `parallel` is the operator's limit, or 0 to derive it from each host's CPUs.
 StartBounds findStartBounds(Operation& operation, const std::map<HostName, size_t>& starts,
                             size_t parallel);
 

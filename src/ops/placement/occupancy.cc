@@ -42,7 +42,8 @@ void reportChoice(const Operation& operation, const HostChoice& choice) {
     operation.events.step(id.text(), choice.explain());
 }
 
-// The sums may differ under the lock, so the text does not identify a warning.
+// Warns once for each host and kind. The text cannot serve as the key, because the sums may differ
+// under the lock.
 void reportShortages(const Operation& operation, const ServiceName& service,
                      const std::vector<Shortage>& shortages) {
   for (const Shortage& one : shortages)

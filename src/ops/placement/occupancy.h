@@ -20,17 +20,18 @@
 
 namespace cctl::ops {
 
-// Those of the inventory. A limit that was edited counts with the higher of its values, since a
-// command may deploy it next. That may take requests to hosts, so it is done only `with_limits`.
+// The limits and ports of the inventory's services. An edited limit counts with the higher of its
+// two values, since a command may deploy it next. Reading the deployed value may ask hosts, so that
+// is done only `with_limits`.
 Footprints readFootprints(const Operation& operation, bool with_limits);
 
-// Without the hosts' sizes: see host_sizes.h.
+// What each host carries. host_sizes.h adds the hosts' sizes.
 Occupancy occupancyOf(const Footprints& footprints, const Placements& placements,
                       const std::set<HostName>& drained, const std::set<HostName>& down = {});
 // The same with the registry's placements, drained hosts and down hosts.
 [[nodiscard]] Result<Occupancy> readOccupancy(Operation& operation, const Footprints& footprints);
 
-// Each only once in a command. Choices are steps, which only --verbose shows.
+// Reports why a host was chosen, once in a command. Only --verbose shows that.
 void reportChoice(const Operation& operation, const HostChoice& choice);
 void reportShortages(const Operation& operation, const ServiceName& service,
                      const std::vector<Shortage>& shortages);

@@ -8,7 +8,8 @@
 namespace cctl::ops {
 namespace {
 
-// Whether a worker's host still has its sshd. A server loses its clients with its endpoint.
+// Whether the host of a service without ports still accepts connections to sshd. A service with
+// ports needs no such check, because removing its endpoint ends its work.
 bool answersHost(Operation& operation, const HostName& asking, const Endpoint& endpoint) {
   if (!endpoint.ports.empty()) return false;
   const protocol::ReachRequest request{
@@ -35,7 +36,7 @@ std::set<HostName> findUnlistedHosts(Operation& operation, const Planned& planne
     if (operation.inventory().hosts.contains(host) || isStopped(snapshot.desired, id.index))
       continue;
     const Endpoint* endpoint = snapshot.endpointOf(id.index);
-    // A job has no address to try.
+    // A job has no endpoint whose address could be tried, so assume that it still runs.
     if ((intent.manifest().isJob() && !intent.manifest().isTask()) ||
         (endpoint != nullptr && endpoint->host == host && !intent.hosts.empty() &&
          answersHost(operation, intent.hosts.front(), *endpoint)))

@@ -7,7 +7,8 @@
 
 namespace cctl::ops {
 
-// Names files of the only instance behind a route, if it would share its visitors with empty ones.
+// Names some files of a routed service's only instance, if the plan adds instances that would lack
+// them. Visitors would then see different data.
 std::string findSplitFiles(FileSurvey& survey, const Planned& planned);
 
 // The hosts of its instances that have left the inventory, and may still run them.

@@ -28,7 +28,8 @@ std::map<int, std::string> findNamedIndexes(const SurplusRules& rules) {
   return named;
 }
 
-// Somebody may be examining a drained instance.
+// Ranks an instance for removal; the highest goes first. A drained one outlasts a broken one,
+// because somebody may be examining it.
 int uselessnessOf(const Standing& standing) {
   if (standing.obstacle >= Obstacle::kHostSilent) return 3;
   if (standing.isDrained()) return 1;

@@ -13,8 +13,8 @@ namespace cctl::ops {
 // In the order of their repair. See repair_plan.cc.
 enum class Wrong {
   kStaleLock,
-  kUnrecordedStop,   // made without a quorum
-  kUnrecordedStart,  // likewise
+  kUnrecordedStop,   // a stop without a quorum
+  kUnrecordedStart,  // a start without a quorum
   kUnrecordedMove,   // clients use the new host of an interrupted move
   kApart,            // the owner of its data has moved to another host
   kUnpublished,      // it is ready, and clients are not sent to it
@@ -39,15 +39,16 @@ struct Drift {
   Wrong kind = Wrong::kHealth;
   InstanceId id{};  // index -1: the whole service
   HostName host{};
-  // False: the registry may be the outdated side, or an operator must choose.
+  // Whether the reconciler may repair it. It may not if the registry could be the outdated side, or
+  // if an operator must choose.
   bool is_repairable = true;
   std::string problem{};  // its cause, without a command
   Remedies remedies{};
   std::string repaired{};    // what to report after the repair
-  bool is_recovery = false;  // of an interrupted operation
+  bool is_recovery = false;  // it remains from an interrupted operation
   Millis due_in{0};          // until the repair may begin
 
-  // What the repair needs.
+  // The following fields are the input of the repair.
   int generation = 0;
   std::optional<Endpoint> endpoint{};  // the right entry
   Sight because = Sight::kUnknown;
@@ -57,9 +58,9 @@ struct Drift {
   bool signals = false;  // of a stale rendering: its process is reloaded or restarted
 
   std::string subject() const { return id.index < 0 ? id.service.str() : id.text(); }
-  // Its repair is shown at once, as a warning about the subject.
+  // Whether its repair is reported at once, as a warning.
   bool isWarning() const { return (is_recovery || !is_repairable) && !repaired.empty(); }
-  // The same for as long as it lasts.
+  // Identifies the drift for as long as it lasts.
   std::string key() const {
     return fmt::format("{} {} {} {}", static_cast<int>(kind), id.index, host, generation);
   }

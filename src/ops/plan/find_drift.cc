@@ -108,14 +108,14 @@ void checkMissing(const Facts& facts, const Placed& placed, Differences& found) 
 
 void checkStarted(const Facts& facts, const Placed& placed, const InstanceStatus& status,
                   Differences& found) {
-  // The owner's open rollback is the problem that is reported.
+  // Report nothing for a guest whose owner has an open rollback. That rollback is the problem.
   if (const std::string& version = facts.snapshot.owner_returns_to;
       !version.empty() && status.version != version)
     return;
   const bool was_stopped_by_rollout =
       isOpen(facts.desired) && !status.wanted && facts.endpointOf(status.index) == nullptr;
-  // An interrupted rollout may have moved a waiting instance elsewhere, but a handover records
-  // that.
+  // During an open rollout, a waiting instance may have been moved elsewhere. A stateful instance
+  // or a job has not, because its handover would have recorded that.
   const bool belongs_here = isOpen(facts.desired)
                                 ? status.stateful || status.job || restsAtCanary(facts.desired)
                                 : status.version == facts.desired.version;
@@ -191,7 +191,8 @@ void checkPublished(const Facts& facts, const Placed& placed, const InstanceStat
     unpublished.repaired = generationText(status, placed.host) +
                            " is published: an interrupted operation had left it unpublished";
   } else {
-    // A host that was given up does not get the instance back by returning.
+    // An instance that was replaced while its host was down does not move back when that host
+    // returns.
     const bool serves_elsewhere = published != nullptr &&
                                   snapshot.isReady(published->host, status.index) &&
                                   !facts.wasSkipped(published->host);
@@ -216,7 +217,8 @@ void checkGivenUp(const Facts& facts, const Placed& placed, const InstanceStatus
   if (works_elsewhere) found.push_back(about(Wrong::kGivenUp, placed));
 }
 
-// A move that lost its destination for a moment leaves clients there, and the old place on record.
+// Checks an instance whose recorded host does not answer. An interrupted move may have left its
+// clients on the new host, and the old place on record.
 void checkSilent(const Facts& facts, const Placed& placed, Differences& found) {
   const Endpoint* published = facts.endpointOf(placed.instance.index);
   if (isOpen(facts.desired) || published == nullptr ||
@@ -232,7 +234,8 @@ void checkSilent(const Facts& facts, const Placed& placed, Differences& found) {
                               {{"to", published->host.str()}, {"skip_unreachable", "true"}})};
 }
 
-// Once its new host is recorded, the old instance is an orphan, and the new one is missing.
+// Reports a guest that is placed apart from its owner's data. The repair records the new host.
+// After that, the old instance is an orphan, and the new one is missing.
 void checkApart(const Facts& facts, const Placed& placed, Differences& found) {
   const HostName& home = *facts.snapshot.data_host;
   const Endpoint* published = facts.endpointOf(placed.instance.index);
@@ -282,7 +285,8 @@ void checkLost(const Facts& facts, Differences& found) {
 
 // ---- what runs where it should not ----
 
-// Unless its removal is recorded, or something serves in its place, the registry may be outdated.
+// Whether an orphan may be removed. That needs a record of its removal, or an instance that serves
+// in its place, because otherwise the registry may be the outdated side.
 bool mayRemove(const Facts& facts, const Orphan& orphan) {
   const int index = orphan.id.index;
   const auto home = facts.desired.placement.find(index);
@@ -290,7 +294,8 @@ bool mayRemove(const Facts& facts, const Orphan& orphan) {
       facts.snapshot.data_host.value_or(orphan.host) != orphan.host)
     return facts.wasSkipped(orphan.host);
   const InstanceStatus* there = facts.snapshot.current(HostName(home->second), index);
-  // What was given up must not run beside its successor, even if that is down just now.
+  // A stateful instance or a job that was given up must not run beside its successor, even if that
+  // is down just now.
   const InstanceStatus* here = facts.snapshot.current(orphan.host, index);
   if (orphan.elsewhere && here != nullptr && (here->stateful || here->job) &&
       facts.wasSkipped(orphan.host) &&
@@ -359,7 +364,8 @@ void checkRetired(const Facts& facts, Differences& found) {
       if (!seen.insert(status.index).second) continue;
       Drift& one =
           found.emplace_back(about(Wrong::kOrphan, {{facts.snapshot.service, status.index}, host}));
-      // A backup from before a later deploy would have the same record.
+      // Remove it only if the record names this host. A registry that was restored from before a
+      // later deploy would call the service retired too.
       one.is_repairable = facts.wasSkipped(host) || isPlacedOn(facts.desired, status.index, host);
       one.removes = true;
       one.withdraws = facts.endpointOf(status.index) != nullptr;

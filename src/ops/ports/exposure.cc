@@ -11,7 +11,8 @@
 namespace cctl::ops {
 namespace {
 
-// The socket table does not say whether a listener on "::" excludes IPv4. Most do not.
+// Whether the listener accepts connections to this address. One on "::" is assumed to accept IPv4
+// too, as most do; the socket table does not say.
 bool listensOn(const protocol::TcpListener& listener, const std::string& address) {
   return listener.address == address || listener.address == "::" ||
          (listener.address == "0.0.0.0" && address.find(':') == std::string::npos);
@@ -84,7 +85,7 @@ std::vector<std::string> describeMovingPorts(const Manifest& manifest, const Sna
   std::vector<std::string> texts;
   for (const auto& [host, state] : snapshot.hosts) {
     const std::string& next = state.address;
-    // An address that the host does not have is a network problem, and has no clients to lose.
+    // Skip an instance whose bound address the host no longer has. It has no clients to lose.
     const auto moving = std::ranges::find_if(state.instances, [&](const auto& one) {
       return one.current && !one.bound_address.empty() && one.bound_address != next &&
              one.network_problem.empty();

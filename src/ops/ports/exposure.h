@@ -33,7 +33,8 @@ bool isOnAllAddresses(const Manifest& manifest, const Port& port);
 // "PROBLEM; REMEDY" for each `public` port that a new `advertise` takes off its address.
 std::vector<std::string> describeMovingPorts(const Manifest& manifest, const Snapshot& snapshot);
 
-// For a port that is silent at its published address. `own` are those of the host's interfaces.
+// The advice for a port that does not answer at its published address. `own` are the addresses of
+// the host's interfaces.
 std::string adviseOnSilentPort(const std::string& published, const std::vector<std::string>& own);
 
 }  // namespace cctl::ops

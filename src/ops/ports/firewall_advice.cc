@@ -28,7 +28,8 @@ bool ruleNamesPort(std::string_view line, int port) {
   return false;
 }
 
-// The first rule that matches decides, and `ufw allow` appends.
+// The ufw command that opens the port. The first rule that matches decides, and `ufw allow`
+// appends.
 std::string adviseOnUfw(const RuleLines& lines, int port) {
   bool is_open = false;
   for (const std::string_view line : lines) {

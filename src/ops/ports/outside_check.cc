@@ -38,7 +38,7 @@ std::map<int, std::string> visitorPortsOf(const Inventory& inventory,
   return ports;
 }
 
-// Empty if this machine reaches the host as a visitor does.
+// Why this machine cannot test the host's ports as a visitor would. Empty if it can.
 std::string_view whyNoVisitor(const Inventory& inventory, const ssh::LinkInfo& link) {
   if (!inventory.bundle.empty()) return "an installed master is inside the cluster";
   if (!link.direct) return "the host is behind a jump host or a proxy";
@@ -63,7 +63,7 @@ std::vector<int> portsClosedToUs(HostPool& fleet, const std::string& address,
   return closed;
 }
 
-// It uses sudo only where the shim has root too.
+// Returns the host's firewall rules. It uses sudo only on a host whose shim runs as root.
 std::string listFirewall(HostConnection& host, const CancelToken* cancel) {
   if (host.hello.uid != 0) return "";
   ssh::ExecRequest request;
@@ -105,8 +105,8 @@ std::vector<std::string> checkFromOutside(HostPool& fleet, HostConnection& host,
   }
   const std::vector<int> closed = portsClosedToUs(fleet, link.address, ports, cancel);
   if (closed.empty()) return {};
-  // A port that its program has not opened is no fault of the network. But a rule of the firewall
-  // may close it on loopback too.
+  // Try the port from the host itself too. If the program has not opened it, the network is not at
+  // fault, unless a firewall rule closes it on loopback as well.
   const auto inside = host.shim->call<protocol::ReachReply>(
       protocol::ReachRequest{kLinkHost, closed}, Deadline::in(kRequestTimeout), cancel);
   if (!inside) return {};

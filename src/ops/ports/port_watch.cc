@@ -6,7 +6,7 @@
 namespace cctl::ops {
 namespace {
 
-// A little less than the time between the heartbeats of a start.
+// A little less than the time between the heartbeats of a start, so that each heartbeat polls.
 constexpr Millis kPollPortsEvery{1'500};
 
 }  // namespace
@@ -43,7 +43,8 @@ void PortWatch::poll() {
       operation_.events.warning(endpoint_.instance.text(), "so far, " + hint);
 }
 
-// All instances of a service would say the same, so only the first one reports a port.
+// Whether this hint is new. All instances of a service would say the same, so only the first one
+// reports a port.
 bool PortWatch::isNews(const std::string& port, const std::string& hint) {
   if (!reported_.contains(port) &&
       !operation_.reported->isNew(fmt::format("{} listens {}", manifest_.service, port)))

@@ -13,7 +13,8 @@ class PortWatch {
 
   // False if the instance has no port, or its shim cannot list sockets.
   bool isPossible() const;
-  // Empty also if the host does not answer.
+  // Compares the instance's sockets with its ports. Empty if they fit, or if the host does not
+  // answer.
   PortHints observe() const;
   // Call it repeatedly during a wait. It observes about every two seconds, and warns of a hint that
   // has lasted that long, because a program may open its ports one after the other.

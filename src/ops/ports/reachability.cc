@@ -28,7 +28,7 @@ Result<std::set<std::string>> silentPorts(Operation& operation, const Endpoint& 
   return silent;
 }
 
-// False only if the proxy's host has tried, and failed twice.
+// Whether a proxy's host can reach the endpoint. False only if it has tried, and failed twice.
 bool mayReach(Operation& operation, const HostName& proxy, const Endpoint& endpoint,
               const std::string& port) {
   if (proxy == endpoint.host || !endpoint.ports.contains(port)) return true;
@@ -42,7 +42,8 @@ bool mayReach(Operation& operation, const HostName& proxy, const Endpoint& endpo
   return false;
 }
 
-// The count of restarts shows an exit also if the next process already counts as ready.
+// Whether the new process has exited. It compares the count of restarts, because the next process
+// may already be ready.
 bool hasExited(Operation& operation, const Endpoint& endpoint) {
   const auto report =
       reportOf(operation.fleet, endpoint.host, endpoint.instance.service.str(), operation.cancel);
@@ -102,7 +103,7 @@ std::map<Placed, std::string> checkReachable(Operation& operation, const Manifes
   });
   std::map<Placed, std::string> problems;
   for (size_t i = 0; i < fresh.size(); ++i) {
-    // The rollout notices a lost host by itself.
+    // Ignore a host that does not answer. The rollout notices its loss by itself.
     for (const std::string& name : silent[i].value_or(std::set<std::string>())) {
       if (!answered(name) &&
           !operation.reported->isNew(fmt::format("{} port {}", manifest.service, name)))

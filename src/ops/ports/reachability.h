@@ -20,8 +20,8 @@
 
 namespace cctl::ops {
 
-// The names of the ports that answer at all of these endpoints, so not one on which only a leader
-// listens. Call it before any instance stops.
+// The names of the ports that answer at all of these endpoints. A port on which only a leader
+// listens is thus not among them. Call it before any instance stops.
 std::set<std::string> answeringPorts(Operation& operation, const std::vector<Endpoint>& published);
 
 // Returns the problem of each instance that is silent on a port on which the previous version

@@ -14,12 +14,13 @@ inline bool prefersNat(const Desired& desired) {
   return desired.prefers_nat || desired.version.empty();
 }
 
-// Completes a rendering that is about to run. Without the registry, the instance keeps its choice.
+// Chooses NAT or pasta for a rendering that is about to run. If the registry cannot be read, the
+// instance keeps its present choice.
 [[nodiscard]] Result<void> chooseOutbound(Operation& operation, const HostConnection& host,
                                           bool has_registry, protocol::GenerationSpec& spec);
 
-// Has the host set NAT up if the container wants it, and reports the outcome. Fails if the host
-// cannot, and the manifest allows no pasta.
+// Asks the host to set up NAT if the container needs it, and reports the outcome. Fails if the host
+// cannot, and the manifest does not allow pasta.
 [[nodiscard]] Result<void> prepareOutbound(const Operation& operation, const HostConnection& host,
                                            const protocol::GenerationSpec& spec);
 

@@ -16,14 +16,16 @@
 
 namespace cctl::ops {
 
-// This target in today's inventory. If the manifest was edited, the spec is fetched from a host.
+// The setting that runs this target in today's inventory. If the manifest was edited, the spec is
+// fetched from a host.
 [[nodiscard]] Result<RunSetting> deployedSetting(Operation& operation, const ServiceName& service,
                                                  const RolloutTarget& target);
 
-// Never null. Today's manifest stands in for one that no reachable host has.
+// The deployed manifests of all services; never null. If no reachable host has a spec, today's
+// manifest is used.
 [[nodiscard]] Result<const ServiceMap*> servicesAsDeployed(Operation& operation);
 
-// For steps that render nothing. A service that `services` lacks gets a stand-in for its manifest.
+// A setting for steps that render nothing. A service that `services` lacks gets a minimal manifest.
 RunSetting plainSetting(const Operation& operation, const ServiceMap& services,
                         const ServiceName& service);
 inline RunSetting plainSetting(const Operation& operation, const ServiceName& service) {

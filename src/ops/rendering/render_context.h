@@ -6,8 +6,8 @@
 
 namespace cctl::ops {
 
-// Empty unless the service's templates use `peers`. `placement` has all instances. kUnreachable if
-// the address of a host is unknown.
+// The values of `peers` in the service's templates; empty unless they use it. `placement` must have
+// all instances. kUnreachable if the address of a host is unknown.
 [[nodiscard]] Result<std::vector<PeerInstance>> peersFor(Operation& operation,
                                                          const Inventory& inventory,
                                                          const Manifest& manifest,

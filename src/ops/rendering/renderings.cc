@@ -17,7 +17,8 @@ Result<protocol::GenerationSpec> renderAgain(Operation& operation, const Manifes
                                                   running.generation, running.ports);
   std::optional<Inventory> then;
   EndpointsByService its_own;
-  // Hosts keep no spec for the oldest generations, which are rendered from today's.
+  // Generations of the earliest builds have no spec on their hosts, so they are rendered from
+  // today's manifest.
   if (running.spec_digest == setting.digest()) {
     input.facts = running.facts;
   } else if (auto spec = fetchSpec(operation, manifest.service, running.spec_digest, {host})) {

@@ -6,8 +6,8 @@
 
 namespace cctl::ops {
 
-// Of the spec and with the variables that it runs with, whatever the inventory says by now. What
-// was a secret then stays one.
+// Renders a running generation again, from its own spec and variables, whatever the inventory says
+// by now. A value that was a secret then stays one.
 [[nodiscard]] Result<protocol::GenerationSpec> renderAgain(Operation& operation,
                                                            const Manifest& manifest,
                                                            const HostName& host,
@@ -17,7 +17,8 @@ namespace cctl::ops {
 // Whether the process would notice no difference.
 bool seesTheSame(const protocol::GenerationSpec& a, const protocol::GenerationSpec& b);
 
-// How often the rendering of each placed instance changes if `of` has these endpoints in turn.
+// For each placed instance, how often its rendering would change if the service `of` had each of
+// these endpoint lists in turn.
 [[nodiscard]] Result<std::vector<Result<size_t>>> countChanges(Operation& operation,
                                                                const Manifest& manifest,
                                                                const Placement& placement,

@@ -24,7 +24,7 @@ HookEnd hookEndOf(const protocol::RunResult& result) {
   return {result.succeeded() ? "" : runEndText(result), result.took};
 }
 
-// The result belongs to this run only, in case the lock was lost and another one is recorded.
+// Records a hook's result, unless another run has been recorded since this command lost the lock.
 Result<void> recordHookResult(const Effects& effects, const Manifest& manifest, const HookRun& run,
                               const HookEnd& end) {
   Operation& operation = effects.operation();
@@ -52,7 +52,8 @@ Error hookResultUnknown(const ServiceName& service, const HookRun& run, const Er
                   withoutHost(run.host, cause.message))};
 }
 
-// One that never started, or whose host was given up, has failed.
+// Waits for the hook of an interrupted command. A hook that never started, or whose host was given
+// up, counts as failed.
 Result<HookEnd> awaitEarlierHook(const Effects& effects, const HookRun& run) {
   Operation& operation = effects.operation();
   const std::string what =
@@ -100,7 +101,8 @@ class HookOutput {
   std::string line_;
 };
 
-// It is a warning if the version changes, because its migration may have been undone since.
+// Reports hooks that do not run because they have run before. If the version changes, that is a
+// warning, because its migration may have been undone since.
 void reportSkippedHooks(Operation& operation, const Planned& planned,
                         const std::vector<DeployHook>& due) {
   const ServiceHooks& hooks = planned.intent.manifest().hooks;
@@ -175,7 +177,8 @@ std::vector<DeployHook> dueHooks(const ServiceHooks& hooks, const Desired& desir
                                  bool repeat) {
   const bool is_new = repeat || isNewVersion(desired, version);
   std::vector<DeployHook> due;
-  // The running version's migration may be the reason for the restore.
+  // A migration that a restore has undone is due again. That of the running version is not, because
+  // it may be the reason for the restore.
   const bool is_undone = record.undone.contains(version) && version != desired.version &&
                          version != openChangeOf(desired).version.str();
   if (hooks.pre_deploy && (repeat || is_undone || (is_new && !record.isPrepared(version))))
@@ -203,12 +206,12 @@ HookResult runPreDeploy(const Effects& effects, const Planned& planned, bool rep
   const std::vector<DeployHook> due =
       dueHooks(setting.manifest->hooks, desired, record, version, repeat);
   reportSkippedHooks(effects.operation(), planned, due);
-  // Whoever names another version has given up the one that failed.
+  // A deploy of another version clears the recorded failure of a task.
   if (const auto& last = desired.task_run;
       last && !last->failure.empty() && last->version != version)
     CCTL_CHECK(recordEdit(effects.operation(), effects.service(), recordTaskRun(std::nullopt)));
   if (due.empty()) return std::nullopt;
-  // Once the rollout is recorded, the version no longer looks new.
+  // Record now that post_deploy is due. After the rollout, the version would no longer look new.
   if (due.back() == DeployHook::kPostDeploy)
     CCTL_CHECK(updateHookRecord(registers, effects.service(),
                                 [&](HookRecord& now) { now.post_due = version; }));
@@ -228,7 +231,7 @@ Placed hookPlace(Operation& operation, const Planned& planned, const Placed& usu
   const Members members = observeMembers(operation, planned.intent.service()).value_or(Members());
   if (std::ranges::none_of(members, &ReplicaSetMember::isHealthy)) return usual;
   const Result<ReplicaSetMember> primary = awaitPrimary(operation, planned.intent.service());
-  // A host that the instance is leaving does not get the release.
+  // Do not use a primary that is leaving its host, because that host does not get the release.
   return primary && std::ranges::count(planned.intent.withData(), primary->where) > 0
              ? primary->where
              : usual;

@@ -5,7 +5,8 @@
 
 namespace cctl::ops {
 
-// Waits up to `upgrade.drain`, or until an interrupt. Returns the instances that still have a run.
+// Waits for the jobs' runs up to `upgrade.drain`, or until an interrupt. Returns the instances that
+// still have a run.
 std::set<InstanceId> awaitJobRuns(const Execution& run, const std::vector<OldGeneration>& items);
 
 void reportEndedRun(const Execution& run, const Placed& where, Results& results);

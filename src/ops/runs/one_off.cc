@@ -44,7 +44,8 @@ Result<protocol::RunResult> callWithInput(const Operation& caller, HostConnectio
   return result;
 }
 
-// The first line of a tail that was cut may begin in the middle of a secret.
+// The lines of a tail. If it was cut, the first is dropped, because it may begin in the middle of a
+// secret.
 std::vector<std::string> tailLines(const std::string& tail, bool was_cut) {
   std::vector<std::string> lines = splitLines(tail);
   if (was_cut && !lines.empty()) lines.erase(lines.begin());
@@ -151,7 +152,7 @@ std::vector<InstanceFailure> checkRenderings(const Effects& effects, const RunSe
                           effects.caller()});
       });
   for (size_t i = 0; i < instances.size(); ++i) {
-    // The rollout counts a lost host against its own budget.
+    // An unreachable host is no failed check. The rollout counts it against `max_unreachable`.
     if (!results[i] && results[i].error().code != Code::kUnreachable)
       failures.push_back(failureOf(instances[i].instance, instances[i].host, results[i].error()));
     if (results[i] && !results[i]->succeeded())

@@ -23,7 +23,8 @@
 
 namespace cctl::ops {
 
-// With today's endpoints, and the ports that the instance has on that host.
+// Renders the service for a one-off command, with today's endpoints and the ports that the instance
+// has on that host.
 [[nodiscard]] Result<OneOffRendering> renderForRun(Operation& operation, const RunSetting& setting,
                                                    const Placed& where, DeployHooks hooks,
                                                    int generation = 0);

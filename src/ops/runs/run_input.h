@@ -26,7 +26,8 @@ class RunInput {
   [[nodiscard]] virtual Result<Part> next(const CancelToken& cancel) = 0;
 };
 
-// A command must not take a part of its input for the whole, so any failure cancels `run`.
+// Forwards the input. Any failure cancels `run`, because a command must not take a part of its
+// input for the whole.
 class InputForwarder {
  public:
   // The references must outlive it.

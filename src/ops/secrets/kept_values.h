@@ -6,7 +6,7 @@
 
 namespace cctl::ops {
 
-// What a rollout takes from outside its spec.
+// The secrets and variables of a rollout, which are not part of its spec.
 struct RolloutValues {
   std::string revision{};  // see RolloutTarget::values
   SecretValues secrets{};
@@ -20,7 +20,7 @@ struct RolloutValues {
 };
 
 struct KeptValues {
-  std::string spec{};  // the digest under which the host has them
+  std::string spec{};  // the digest of the spec for which the host has stored them
   RolloutValues working{};
   std::vector<RolloutValues> staged{};
   bool operator==(const KeptValues&) const = default;
@@ -29,7 +29,8 @@ struct KeptValues {
   const RolloutValues* find(const std::string& revision) const;
 };
 
-// Older builds see only the working secrets. When one of them stores others, the rest is gone.
+// Encodes the values for a host. Builds before 0.4.0 read only the working secrets, and drop all
+// else when they store new ones.
 std::map<std::string, std::string> encodeKept(const KeptValues& kept);
 [[nodiscard]] Result<KeptValues> decodeKept(protocol::StoredSecrets stored);
 

@@ -19,13 +19,14 @@ namespace cctl::ops {
                                              const std::string& directory,
                                              const CancelToken* cancel);
 
-// The same for a command that needs no secret. It reads only variables and regular files, because a
-// command or a named pipe may wait for a person.
+// Reads a secret for a command that can do without it. It reads only variables and regular files,
+// because a command or a named pipe may wait for a person.
 [[nodiscard]] Result<std::string> readSecretAtHand(const std::string& name,
                                                    const SecretSource& source,
                                                    const std::string& directory);
 
-// What an editor or a shell may have added to a one-line value unseen; empty if nothing.
+// Describes characters that an editor or a shell may have added to a one-line value unseen. Empty
+// if there are none.
 std::string_view invisiblePartOf(std::string_view value);
 
 }  // namespace cctl::ops

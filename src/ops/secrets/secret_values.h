@@ -24,7 +24,7 @@
 namespace cctl::ops {
 
 enum class SecretsFrom {
-  kSources,  // deploy, plan and apply: they roll out the value of today
+  kSources,  // deploy, plan and apply, which roll out the source's current value
   kHosts,    // everything else: the deployed value, or the source's if no host has one
 };
 
@@ -34,7 +34,8 @@ enum class SecretsFrom {
                                               const Manifest& manifest, SecretsFrom from,
                                               DeployHooks hooks, SecretValues values = {});
 
-// Those of `needed` that the hosts with current values have.
+// The values of `needed`, from the hosts that keep the current ones. Secrets that none has are
+// omitted.
 [[nodiscard]] Result<SecretValues> currentStoredValues(Operation& operation,
                                                        const ServiceName& service,
                                                        const SecretSources& needed);
@@ -43,7 +44,7 @@ enum class SecretsFrom {
 std::set<HostName> secretKeepers(const Inventory& inventory, const SecretAccess& access,
                                  const Manifest& manifest, const Placement& placement);
 
-// Returns the hosts that failed.
+// Removes the service's stored secrets from these hosts. Returns the hosts that failed.
 HostErrors removeSecretsFrom(Operation& operation, const ServiceName& service,
                              const std::vector<HostName>& hosts, const protocol::Caller& caller);
 // Removes the values from all hosts. If a keeper is unreachable, the next call tries again.

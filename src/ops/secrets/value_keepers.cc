@@ -13,7 +13,8 @@ namespace {
 
 using Keepers = std::set<HostName>;
 
-// Damaged values count as none, so that a deploy restores them.
+// Reads a service's values from a host. Damaged values count as none, so that a deploy restores
+// them.
 Result<KeptValues> readKept(Operation& operation, const ServiceName& service,
                             const HostName& host) {
   const bool is_known =
@@ -58,14 +59,16 @@ Result<void> checkAnyTook(const ValueUpdate& update, const HostErrors& errors) {
       "no host has stored the secrets and variables of {}", update.setting.manifest->service)));
 }
 
-// The register exists before any host has a value, so that `retire` knows to remove them.
+// Reads or creates the register secrets/S. It must exist before any host has a value, so that
+// `retire` knows to remove them.
 Result<Keepers> openKeepers(Operation& operation, const ServiceName& service) {
   CCTL_TRY(const auto listed, readSecretHosts(operation.registers, service));
   if (!listed) CCTL_CHECK(writeSecretHosts(operation.registers, service, Keepers()));
   return listed.value_or(Keepers());
 }
 
-// The secrets that only hooks use keep their stored values unless the update has them.
+// Makes the update's values the working ones. A secret that only hooks use keeps its stored value,
+// unless the update has one.
 Result<HostErrors> setWorking(Operation& operation, const ValueUpdate& update) {
   const RunSetting& setting = update.setting;
   RolloutValues values = update.values;
@@ -202,7 +205,8 @@ Result<void> commitValues(Operation& operation, const ValueUpdate& update) {
                       service, withoutHost(host, error.message)));
   }
   if (before != current) CCTL_CHECK(writeSecretHosts(operation.registers, service, current));
-  // One that is unreachable keeps them until the service is retired.
+  // Remove the values from former keepers. An unreachable one keeps them until the service is
+  // retired.
   std::vector<HostName> former;
   std::ranges::set_difference(before, update.keepers, std::back_inserter(former));
   removeSecretsFrom(operation, service, former, update.caller);

@@ -9,10 +9,11 @@
 
 namespace cctl::ops {
 
-// With the secrets of `setting.context`, and its variables or else those of the inventory.
+// The values of a deploy: the secrets of `setting.context`, and its variables or else those of the
+// inventory.
 RolloutValues valuesOfDeploy(const RunSetting& setting);
-// Those of `setting.values`, with the variables for `hosts`. Without that revision on a reachable
-// host, they are the working secrets, and no variables.
+// The values of the revision `setting.values`, with the variables for `hosts`. If no reachable host
+// has that revision, they are the working secrets, and no variables.
 [[nodiscard]] Result<RolloutValues> recordedValues(Operation& operation, const RunSetting& setting,
                                                    const std::vector<HostName>& hosts,
                                                    DeployHooks hooks = DeployHooks::kSkip);
@@ -28,7 +29,7 @@ struct ValueSurvey {
 [[nodiscard]] Result<ValueSurvey> surveyValues(Operation& operation, const RunSetting& setting,
                                                const Placement& placement, const Desired& desired);
 
-// These need the service's lock.
+// New values for a service. The functions that take it need the service's lock.
 struct ValueUpdate {
   const RunSetting& setting;
   RolloutValues values;
@@ -36,9 +37,10 @@ struct ValueUpdate {
   std::string staying;  // the staged revision that an open rollout still needs
   protocol::Caller caller;
 };
-// Fails if no keeper has taken them.
+// Stores the new values beside the working ones. Fails if no keeper has accepted them.
 [[nodiscard]] Result<void> stageValues(Operation& operation, const ValueUpdate& update);
-// After a rollout that was undone. The next rollout removes what this leaves.
+// Removes the staged values after a rollout was undone. The next rollout removes any that this
+// misses.
 void dropStagedValues(Operation& operation, const ValueUpdate& update);
 // Makes them the working values, and removes all values from former keepers. Fails if no keeper has
 // taken them; a host that fails causes a warning.

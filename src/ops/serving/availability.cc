@@ -47,7 +47,8 @@ void noteTroubles(const InstanceId& id, const protocol::InstanceStatus& status, 
     state.crashing.insert(id);
 }
 
-// In a crash loop, a process may be ready for a moment.
+// Whether the instance has crashed or cannot start. In a crash loop, that also holds while it is
+// ready for a moment.
 bool hasCrashed(const protocol::InstanceStatus* status, bool is_crashing) {
   using protocol::InstanceState;
   if (status == nullptr) return true;
@@ -91,7 +92,7 @@ ServiceState stateOf(const Snapshot& snapshot, const std::set<HostName>& silent)
   return state;
 }
 
-// What a wave removes from a host has moved, or was withdrawn before.
+// A removal from a host does not count, because that instance has moved, or was withdrawn before.
 std::vector<InstanceId> takenDownBy(const Wave& wave) {
   if (wave.repairs()) return {};
   std::set<InstanceId> ids;
@@ -141,7 +142,8 @@ Plan planInSafeOrder(const Manifest& manifest, const ServiceState& before, bool 
   return plan_with({.broken_first = may_reorder, .most_down = least > 0 ? spare : SIZE_MAX});
 }
 
-// An instance that had lapsed may be a standby, which will lapse again.
+// An instance that had lapsed is not expected to serve afterwards, because it may be a standby,
+// which will lapse again.
 void guardWaves(const Manifest& manifest, const std::set<InstanceId>& serving, Plan& plan) {
   const ServiceState before = plan.before.value_or(ServiceState());
   std::set<InstanceId> expected = serving;

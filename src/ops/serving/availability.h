@@ -18,7 +18,8 @@
 
 namespace cctl::ops {
 
-// An instance on a host that was not asked counts as serving, unless that host is `silent`.
+// Which instances serve, and which are down. An instance on a host that was not asked counts as
+// serving, unless that host is `silent`.
 ServiceState stateOf(const Snapshot& snapshot, const std::set<HostName>& silent);
 
 // The instances that get no clients during a part of this wave. One that starts first is not among
@@ -34,7 +35,7 @@ struct Dip {
 // Takes `leaving` out of `serving`. Those that do not serve are no loss.
 Dip dipOf(const std::vector<InstanceId>& leaving, std::set<InstanceId> serving,
           std::string_view verb = "stopping");
-// The first of those that leave the fewest.
+// The dip of the plan that leaves the fewest instances serving; the first, if several are equal.
 std::optional<Dip> findDeepestDip(const Plan& plan, const std::set<InstanceId>& serving);
 
 // How many instances must go on serving. The service `needs_one` if the loss lasts, as that of a

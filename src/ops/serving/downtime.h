@@ -8,7 +8,7 @@ namespace cctl::ops {
 // The services that a command would take down, each with the deployed ones that depend on it.
 using Downtime = std::map<ServiceName, std::vector<ServiceName>>;
 
-// Generation 0 stands for all of an instance's.
+// The generations that a step ends. Generation 0 stands for all of an instance's.
 std::vector<OldGeneration> endedBy(const Step& step);
 
 }  // namespace cctl::ops

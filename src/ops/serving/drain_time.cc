@@ -12,7 +12,8 @@ bool keepsVisitorsWaiting(const Manifest& manifest, const DrainSituation& situat
 
 DrainTime drainTimeOf(const Manifest& manifest, const DrainSituation& situation) {
   constexpr Millis kSlowRequest = std::chrono::minutes(1);
-  // A proxy holds a visitor for 30 seconds, which must also cover the stop and the start.
+  // The longest drain while visitors wait. A proxy holds a visitor for 30 seconds, which must also
+  // cover the stop and the start.
   constexpr Millis kMostWhileVisitorsWait{10'000};
   DrainTime time{.least = manifest.upgrade.min_drain, .most = situation.planned};
   if (!setsKey(manifest, "upgrade.drain") && !situation.is_rollback) {

@@ -6,7 +6,7 @@
 namespace cctl::ops {
 
 struct DrainTime {
-  Millis least{0};  // a second, if it is shorter
+  Millis least{0};  // the shortest drain; at most a second
   Millis most{0};
   Millis most_if_queued{0};     // while an accept queue has connections, which a stop would reset
   Millis most_if_requested{0};  // while a proxy has an open request that is no stream

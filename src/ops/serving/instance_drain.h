@@ -10,12 +10,11 @@
 
 namespace cctl::ops {
 
-// Those of `instances` that are not `reachable` are taken out too, without a wait for their
-// clients.
+// The plan that takes `instances` out of traffic. For those that are not `reachable`, it does not
+// wait for clients to leave.
 Plan planInstanceDrain(const Snapshot& snapshot, const Placement& instances,
                        const Placement& reachable, Millis wait);
-// An instance returns only if it passes its readiness check. Those that are not drained stay as
-// they are.
+// The plan that returns drained instances to traffic, if they pass their readiness check.
 Plan planInstanceUndrain(const Snapshot& snapshot, const Placement& instances);
 
 // kRefused for a job, a replica set, an instance without an endpoint, and unless `allows_degraded`,

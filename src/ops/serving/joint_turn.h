@@ -13,13 +13,13 @@ std::set<InstanceId> readyStandbys(const Members& members);
 // No standby is ready, and one of `were_ready` has lapsed, although nothing was done to it.
 bool haveStandbysLapsed(const Members& members, const std::set<InstanceId>& were_ready);
 
-bool changesSettings(const Wave& wave);  // of a program, and not only of its backups
+bool changesSettings(const Wave& wave);  // the program's, and not only its backups'
 
 // Replaces the waves from `next` on that renew a member in its place with one wave, which comes
 // next. It stops them in their usual order.
 void joinWaves(std::vector<Wave>& waves, size_t next, const Members& members);
 
-// The result of planUndo() without its last wave, as one wave for each member.
+// Splits the result of planUndo(), without its last wave, into one wave for each member.
 Plan undoByMember(const Plan& undo);
 
 }  // namespace cctl::ops

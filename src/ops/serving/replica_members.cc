@@ -9,7 +9,8 @@
 namespace cctl::ops {
 namespace {
 
-// Members are published whatever their state, so only the current generation counts.
+// Why the member is not ready; empty if it is. Only its current generation counts, because members
+// are published whatever their state.
 std::string troubleOfMember(const Snapshot& snapshot, const ReplicaSetMember& member) {
   Standing standing{member.is_stopped ? OperatorState::kStopped : OperatorState::kInService,
                     obstacleOf(member.status ? &*member.status : nullptr), true};
@@ -25,7 +26,8 @@ bool stopsMember(const Wave& wave, const ReplicaSetMember& member) {
   return std::ranges::count(itemsOf<DiscardStep>(planOf(wave.steps)), member.where) > 0;
 }
 
-// A new generation may be elected at once, so it is published before it is observed.
+// Reorders the steps so that a member is published before it is observed, because a new generation
+// may be elected at once.
 void keepPublished(std::vector<Step>& steps) {
   std::erase_if(steps, isStepOf<DrainStep>);
   if (const auto publish = std::ranges::find_if(steps, isStepOf<PublishStep>);
@@ -39,7 +41,7 @@ void keepPublished(std::vector<Step>& steps) {
     std::rotate(withdraw, withdraw + 1, stop + 1);
 }
 
-// A removal cannot be undone, so it stays last.
+// The key by which waves are sorted. A removal comes last, because it cannot be undone.
 std::pair<bool, StopTurn> turnOfWave(const Wave& wave, const Members& members) {
   StopTurn turn = StopTurn::kBroken;
   for (const ReplicaSetMember& one : members)
@@ -58,7 +60,7 @@ void assumeDone(const Wave& wave, Members& members) {
   }
 }
 
-// Nothing but an operator brings such a member back.
+// Advises `start` if a member is stopped, because nothing but an operator brings it back.
 std::string adviceForStopped(const Members& members) {
   const auto stopped = std::ranges::find(members, true, &ReplicaSetMember::is_stopped);
   if (stopped == members.end()) return "";
@@ -131,7 +133,8 @@ std::optional<protocol::BackupStatus> backupOfReplicaSet(
     }
     if (other.check.attempted > all.check.attempted) all.check = other.check;
   }
-  // The member that made the last one may be dead, so a new primary has time for its own.
+  // Give a new primary an hour for its backup, because the member that made the last one may be
+  // dead.
   const WallTime elected = reports[primaries.front()]->member->since;
   if (all.running && all.overdue_at < elected) all.overdue_at = elected + std::chrono::hours(1);
   return all;
@@ -194,7 +197,8 @@ std::string whyDegrading(const Wave& wave, const Members& members) {
     }
   }
   if (stopped.empty() || staying == 0) return "";
-  // Two members could otherwise never be restarted.
+  // The loss of the majority is allowed for the restart of one of two members, which would
+  // otherwise be impossible.
   const bool returns = std::ranges::any_of(wave.steps, isStepOf<PublishStep, CommitMoveStep>);
   if (troubles.empty() && (members.size() > 2 || !returns) && staying * 2 <= members.size())
     troubles.push_back(fmt::format("only {} of {} members would run", staying, members.size()));

@@ -19,7 +19,7 @@ Serving servingBehind(const Endpoint& endpoint, const protocol::InstanceStatus* 
 
 bool isFailing(const protocol::InstanceStatus& status) {
   using protocol::InstanceState;
-  // A requested start resets the count of restarts.
+  // Restarts show a crash only while it starts, because a requested start resets their count.
   return status.state == InstanceState::kBackoff || status.state == InstanceState::kFailed ||
          status.state == InstanceState::kUnhealthy || status.is_late ||
          (status.state == InstanceState::kStarting && status.restarts > 0);

@@ -67,7 +67,7 @@ struct Replica {
 // A host that the leader has found to be down serves nothing.
 std::vector<Replica> replicasOf(const Snapshot& snapshot);
 
-// With `least`, those that are at least as well.
+// The instances that serve. With `least`, also those in a worse state, down to that one.
 std::set<InstanceId> findServing(const Snapshot& snapshot, Serving least = Serving::kServing);
 size_t countServing(const Snapshot& snapshot, const std::vector<InstanceId>& except = {},
                     Serving least = Serving::kServing);

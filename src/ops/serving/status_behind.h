@@ -8,10 +8,11 @@
 
 namespace cctl::ops {
 
-// Several generations may share the endpoint's ports, if those are fixed or passed.
+// Whether the generation fits the endpoint. Several may, if its ports are fixed or passed as
+// sockets.
 bool isGenerationOf(const Endpoint& endpoint, const protocol::InstanceStatus& status);
 
-// Prefers a ready one. Null if there is none.
+// The generation behind the endpoint; a ready one if there is a choice. Null if there is none.
 const protocol::InstanceStatus* statusBehind(const Endpoint& endpoint,
                                              const std::vector<protocol::InstanceStatus>& report);
 

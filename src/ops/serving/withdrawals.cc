@@ -16,7 +16,7 @@ constexpr Millis kReportWithin{1'000};  // after a check
 
 using Replicas = std::vector<Replica>;
 
-// A drained instance counts as stopped.
+// The replicas without the drained ones, which count as stopped here.
 Replicas replicasInTraffic(const Snapshot& snapshot) {
   Replicas replicas = replicasOf(snapshot);
   std::erase_if(replicas, [](const Replica& one) { return isDrained(*one.endpoint); });
@@ -35,7 +35,7 @@ size_t countOf(const Replicas& replicas, bool (*holds)(const Replica&)) {
   return static_cast<size_t>(std::ranges::count_if(replicas, holds));
 }
 
-// Of the instances that should run.
+// Whether `holds` is true of at least half of the instances that should run.
 bool halfOf(const Snapshot& snapshot, const Replicas& replicas, bool (*holds)(const Replica&)) {
   const size_t count = countOf(replicas, holds);
   return count > 0 && 2 * count >= countWanted(snapshot);
@@ -54,7 +54,7 @@ void addLapses(const Snapshot& snapshot, const Replicas& replicas,
   }
 }
 
-// It will serve again soon, so its clients need the others meanwhile.
+// Whether the replica is down for a restart that will end soon. No other may restart meanwhile.
 bool isRestarting(const Replica& one) {
   if (one.status == nullptr || !one.status->wanted || one.status->keepsFailing()) return false;
   if (one.status->state == InstanceState::kUnhealthy) return false;
@@ -64,7 +64,7 @@ bool isRestarting(const Replica& one) {
   return !isPublished(one) && (!hasLapsed(one) || one.status->isRestartDue());
 }
 
-// Null if none may go now.
+// The replica whose due restart may begin now. Null if none may.
 const Replica* nextToRestart(const Snapshot& snapshot, const Replicas& replicas) {
   if (snapshot.lock == LockStatus::kLive || std::ranges::any_of(replicas, isRestarting))
     return nullptr;
@@ -100,8 +100,8 @@ std::map<int, WithdrawalVerdict> decideWithdrawals(const Snapshot& snapshot) {
   return decided;
 }
 
-// A shared cause may end just after the first instance has lapsed. That one then needs an interval
-// to show that it passes too.
+// After a lapse, the next withdrawal waits one interval. A shared cause may have just ended, and
+// the first instance needs that long to show that it passes too.
 Millis pauseOfWithdrawals(const Snapshot& snapshot) {
   const Replicas replicas = replicasInTraffic(snapshot);
   const auto lapsed = std::ranges::find_if(replicas, hasLapsed);

@@ -21,7 +21,7 @@
 namespace cctl::ops {
 
 struct WithdrawalVerdict {
-  Sight because = Sight::kLapsed;  // or kRestartDue; kReady: it fails open by rule 3
+  Sight because = Sight::kLapsed;  // or kRestartDue; kReady means that it stays published by rule 3
   Millis due_in{0};
 };
 // By index, for the endpoints of impaired instances. The others keep their state.
@@ -30,6 +30,6 @@ std::map<int, WithdrawalVerdict> decideWithdrawals(const Snapshot& snapshot);
 // For how long after this moment no lapse may withdraw an instance; usually 0.
 Millis pauseOfWithdrawals(const Snapshot& snapshot);
 
-bool awaitsTurn(const Snapshot& snapshot);  // any instance
+bool awaitsTurn(const Snapshot& snapshot);  // whether any instance waits for its restart
 
 }  // namespace cctl::ops

@@ -7,10 +7,12 @@
 namespace cctl::ops {
 
 struct LastingLapses {
-  std::vector<InstanceFailure> blamed{};       // on the change; they count as crashes
-  std::vector<InstanceFailure> unexplained{};  // only at the end of the plan; earlier, a warning
+  std::vector<InstanceFailure> blamed{};  // caused by the change; they count as crashes
+  // of unknown cause; before the end of the plan, only a warning
+  std::vector<InstanceFailure> unexplained{};
 };
-// Short lapses are routine, so this waits for their end while half of the instances serve.
+// Returns the lapses that last. Short ones are routine, so it waits for their end while half of the
+// instances serve.
 [[nodiscard]] Result<LastingLapses> awaitEndOfLapses(const Execution& run, const Progress& progress,
                                                      bool is_end);
 

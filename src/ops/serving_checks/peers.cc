@@ -12,7 +12,8 @@ namespace {
 
 constexpr Millis kAskPeersEvery{500};
 
-// An undo must see the hosts also after an interrupt, so nothing cancels these questions.
+// A copy of the operation that cannot be canceled, because an undo must see the hosts also after an
+// interrupt.
 Operation liveCopyOf(const Operation& operation) {
   Operation live = operation;
   live.answers = nullptr;
@@ -73,14 +74,16 @@ ObservedPeers askAllPeers(Operation& operation, Snapshot snapshot,
   return {std::move(snapshot), std::move(serving)};
 }
 
-// It may be withdrawn already, so its endpoint says nothing.
+// Whether the instance's process could answer clients. Its endpoint is ignored, because it may be
+// withdrawn already.
 bool couldServe(const Snapshot& snapshot, const InstanceId& id) {
   return std::ranges::any_of(snapshot.generations(), [&](const ObservedInstance& one) {
     return one.id == id && one.turn() != StopTurn::kBroken;
   });
 }
 
-// `dip_of` gives the deepest dip of the instances that serve at that moment.
+// Waits until the deepest dip leaves enough instances. `dip_of` computes that dip from the
+// instances that serve at the moment.
 Result<void> awaitEnoughServing(Operation& operation, const Manifest& manifest,
                                 const std::vector<HostName>& skipped, Patience patience,
                                 const std::function<Dip(const std::set<InstanceId>&)>& dip_of) {
@@ -142,7 +145,7 @@ Result<std::optional<Shortfall>> askPeers(const Execution& run,
   return findShortfall(peers.snapshot, run.manifest(), dip, keeps, progress.failed());
 }
 
-// Hosts that the command has skipped were down before.
+// Hosts that the command has skipped do not count, because they were down before.
 bool awaitsFailover(const Execution& run, const Progress& progress) {
   const auto down = findKnownDown(run.operation.registers);
   return std::ranges::any_of(progress.published, [&](const Endpoint& one) {

@@ -24,13 +24,15 @@ struct ObservedPeers {
   Snapshot snapshot;
   std::set<InstanceId> serving;
 };
-// All instances of the plan's service. It does not wait for hosts that the plan has given up.
+// Observes all instances of the plan's service. It does not wait for hosts that the plan has given
+// up.
 [[nodiscard]] Result<ObservedPeers> observePeers(const Execution& run, const Progress& progress);
 [[nodiscard]] Result<ObservedPeers> observePeers(const Operation& operation,
                                                  const ServiceName& service,
                                                  const std::set<HostName>& given_up);
 
-// Nullopt if `keeps` others serve, or if none of `leaving` could. It asks few hosts if all is well.
+// Why the `leaving` instances may not go now. Nullopt if `keeps` others serve, or if none of them
+// could serve anyway. It asks few hosts if all is well.
 [[nodiscard]] Result<std::optional<Shortfall>> askPeers(const Execution& run,
                                                         const std::vector<InstanceId>& leaving,
                                                         size_t keeps, const Progress& progress);

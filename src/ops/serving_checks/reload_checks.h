@@ -10,8 +10,8 @@ namespace cctl::ops {
 std::optional<std::string> failedRecheck(const Execution& run, const InstanceId& id,
                                          const Running& running);
 
-// The current generation, once it has finished starting: a signal could end it before that.
-// Nullopt if it is not ready then.
+// Waits until the current generation has finished starting, because a signal could end it before
+// that. Nullopt if it is not ready then.
 [[nodiscard]] Result<std::optional<Running>> awaitReloadable(const Execution& run,
                                                              const Placed& where);
 

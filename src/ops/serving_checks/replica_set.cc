@@ -12,12 +12,14 @@ namespace {
 
 constexpr Millis kAskMembersEvery{250};
 constexpr Millis kRolesSettleWithin{6'000};
-constexpr Millis kRepairAwaitsMembers{10'000};   // it is tried again later
+constexpr Millis kRepairAwaitsMembers{10'000};   // short, because a repair is tried again later
 constexpr Millis kStandbysFollowWithin{15'000};  // after a change of the primary
-// Until then, a standby may pass its check on the word of the former primary.
+// For this long after a switchover, a standby may still pass its check because of the former
+// primary.
 constexpr Millis kLapseShowsWithin{10'000};
 
-// Each host probes its member on its own beat, so two can report a primary after a switchover.
+// Whether all members have reported, and at most one is primary. Each host probes on its own timer,
+// so two can report a primary just after a switchover.
 bool areRolesSettled(const Members& members) {
   return std::ranges::none_of(members, &ReplicaSetMember::isPending) &&
          findPrimaries(reportsOf(members)).size() <= 1;
@@ -92,7 +94,8 @@ Result<ReplicaSetMember> awaitPrimary(Operation& operation, const ServiceName& s
   }
 }
 
-// A member that an earlier wave has added may be elected in this one, so it gets the lineage now.
+// It first shares the backup lineage, because a member that an earlier wave has added may be
+// elected in this one.
 Result<std::set<InstanceId>> awaitTurn(const Execution& run, std::vector<Wave>& waves,
                                        size_t next) {
   Operation& operation = run.operation;

@@ -6,13 +6,14 @@
 
 namespace cctl::ops {
 
-// Always asks the hosts anew.
+// Asks the hosts for the members and their roles. It uses no cache.
 [[nodiscard]] Result<Members> observeMembers(Operation& operation, const ServiceName& service);
 
-// The same, and then missingFromQuorum() of each dependency.
+// Like observeMembers(), and it appends missingFromQuorum() of each dependency.
 [[nodiscard]] Result<Members> observeWithElectors(Operation& operation, const Manifest& manifest);
 
-// An election takes some seconds, so this waits that long. kRefused without exactly one.
+// Waits a few seconds for an election to end, and returns the primary. kRefused unless there is
+// exactly one.
 [[nodiscard]] Result<ReplicaSetMember> awaitPrimary(Operation& operation,
                                                     const ServiceName& service,
                                                     Millis patience = Millis(10'000));
@@ -22,7 +23,7 @@ namespace cctl::ops {
 [[nodiscard]] Result<std::set<InstanceId>> awaitTurn(const Execution& run, std::vector<Wave>& waves,
                                                      size_t next);
 
-// The same for the waves of an undo, which never waits for long.
+// Chooses the next wave of an undo in the same way, but never waits for long.
 void chooseNextUndo(const Execution& run, std::vector<Wave>& waves, size_t next);
 
 // After a wave: if the primary has new settings, fails unless a standby goes on following it.
@@ -33,8 +34,8 @@ void chooseNextUndo(const Execution& run, std::vector<Wave>& waves, size_t next)
 // synchronous commits wait meanwhile. Empty for any other service.
 Effects::Guard guardOfStandbys(const Execution& run, const Progress& progress);
 
-// Lets each ready member continue the replica set's backups once it is elected. A failure is a
-// warning.
+// Sends the backup lineage to each ready member, so that it can continue the backups once it is
+// elected. A failure is a warning.
 void shareLineage(Operation& operation, const ServiceName& service);
 
 }  // namespace cctl::ops

@@ -35,7 +35,7 @@ Result<void> tolerateStaleViews(Operation& operation, const Limits& limits, std:
     return {};
   }
   const auto& [host, why] = *stale.begin();
-  operation.reported->isNew(host.str() + why);  // the error says it
+  operation.reported->isNew(host.str() + why);  // suppresses a warning that would repeat the error
   if (!operation.fleet.await(host))
     return fail(Code::kFailed,
                 "{}: {}\n  If that host still runs, it would send clients to instances that are "

@@ -15,7 +15,8 @@ using StaleViews = std::map<HostName, std::string>;  // with the reason
 // The hosts that have a view of the service and cannot be reached.
 StaleViews unreachableViews(Operation& operation, const ServiceName& service);
 
-// kFailed if these hosts and the `lost` ones exceed the limits. Otherwise each is a warning.
+// kFailed if the hosts with stale views, together with the `lost` ones, exceed the limits.
+// Otherwise each is a warning.
 [[nodiscard]] Result<void> tolerateStaleViews(Operation& operation, const Limits& limits,
                                               std::set<HostName> lost, const StaleViews& stale);
 

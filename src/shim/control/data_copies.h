@@ -7,10 +7,10 @@
 
 namespace cctl::shim {
 
-// Of one service, or of all.
+// Lists the data directories of one service, or of all if `service` is empty.
 protocol::DataList listDataCopies(const std::string& root, const std::string& service);
 
-// Blocks on the disk.
+// Reports the size and the files of a data directory. It blocks on the disk.
 [[nodiscard]] Result<protocol::DataInfo> inspectDataCopy(const std::string& root,
                                                          const protocol::DataInfoRequest& request);
 

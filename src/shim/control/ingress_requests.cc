@@ -25,7 +25,8 @@ Result<protocol::IngressTable> readIngressTable(const std::string& root) {
   return table;
 }
 
-// The next client that updates the ingress replaces a damaged file.
+// Reads the stored listener. A damaged file is ignored, and the next update of the ingress replaces
+// it.
 protocol::IngressListener readIngressListener(const std::string& root) {
   return readSealed(paths::ingressListenerFile(root), kListenerFileKind)
       .and_then([](const Json& json) {
@@ -168,7 +169,7 @@ protocol::IngressStatus Ingress::status() const {
 
 std::string Ingress::tableDigest() const { return table_ ? protocol::digestOfTable(*table_) : ""; }
 
-// A proxy that is stopping has closed its socket.
+// The PID of HAProxy's main process. A proxy that is stopping has closed its socket.
 int Ingress::mainPid() const {
   for (const protocol::InstanceStatus& one : parts_.supervisor.status(kIngressService, false))
     if (one.pid > 0 && one.state != protocol::InstanceState::kStopping) return one.pid;

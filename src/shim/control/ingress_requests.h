@@ -36,7 +36,7 @@ class Ingress {
   Primaries& primaries_;
   Records& records_;
   Result<protocol::IngressTable>
-      table_;  // while it is unreadable, the proxy's files stay as they are
+      table_;  // while the table is unreadable, the proxy's files stay as they are
   protocol::IngressListener listener_;
   std::unique_ptr<ProxyKeeper> proxy_;
   bool has_instance_ = false;

@@ -92,7 +92,7 @@ class PageVisit final : public Request {
     if (page.status != 0) on_answer_(httpHeaderOf(response.head, kVisitedServerHeader), page);
   }
 
-  // It destroys this object.
+  // Replies to the request, and destroys this object.
   void finish(Result<protocol::VisitReply> reply) {
     answer<protocol::VisitReply>(responder_)(std::move(reply));
   }

@@ -12,8 +12,8 @@ enum class Purpose {
   kCheck,
   kRun,  // a deploy hook, or `clusterctl run`
   kRunInside,
-  kDump,    // and `load`
-  kRestic,  // and sqlite3
+  kDump,    // a backup's `dump` or `load`
+  kRestic,  // restic, or sqlite3 for a backup
   kTool,    // an alert program, the reload of a view, `haproxy -c`
   kLookup,  // a query of the name service switch
   kForwarder,

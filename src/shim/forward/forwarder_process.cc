@@ -22,9 +22,11 @@ namespace {
 constexpr char kForSupervisors[] = "forward";
 constexpr char kForRunners[] = "entrances";
 constexpr size_t kForwarderTagBytes = 8;
-constexpr uint64_t kForwarderFiles = 1U << 18;  // more than its limit of connections needs
+// the limit on open files; above what its connections need
+constexpr uint64_t kForwarderFiles = 1U << 18;
 
-// Containers may share a network, and have different directories under one path.
+// The prefix of the abstract socket names for this ROOT. It includes the inode, because containers
+// may share a network and have different directories under one path.
 std::string forwarderPrefix(const char* kind, const std::string& root) {
   struct stat info {};
   ::stat(root.c_str(), &info);
@@ -54,7 +56,8 @@ std::vector<Fd> connectByPrefix(const std::string& name_prefix) {
     if (const size_t at = line.find(prefix); at != std::string_view::npos)
       names.emplace(line.substr(at + 2));
   std::vector<Fd> connections;
-  // Any user can bind such a name, and must not be given the listening sockets.
+  // Check each peer's user. Any user can bind such a name, and must not be given the listening
+  // sockets.
   for (const std::string& name : names)
     if (auto socket = abstractSocket(name, ::connect); socket && peerUserOf(*socket) == ::geteuid())
       connections.push_back(std::move(*socket));

@@ -23,9 +23,10 @@ struct StartedForwarder {
 // A connection to each forwarder that this user has started for `root`.
 std::vector<Fd> connectToForwarders(const std::string& root);
 
-// The runners of containers have a socket of their own, which a retired forwarder closes.
+// Listens for the runners of containers. They have a socket of their own, which a retired forwarder
+// closes.
 [[nodiscard]] Result<Fd> listenForRunners(const std::string& root);
-// Invalid if no forwarder listens there.
+// Connects to that socket. The result is invalid if no forwarder listens there.
 Fd connectAsRunner(const std::string& root);
 
 }  // namespace cctl::shim

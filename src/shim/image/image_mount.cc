@@ -50,7 +50,7 @@ std::vector<std::string> filesWithLongPaths(const std::string& tree) {
   std::vector<std::string> found;
   if (!tree.ends_with(paths::kImageAttributes)) return found;
   const std::string table = readFile(tree + "/../" + kImageTable, kMaxImageTable).value_or("");
-  // Parsing the table would delay each restart.
+  // Scan the table's text first, because parsing it would delay each restart.
   if (std::ranges::none_of(splitAt(table, "\n"), is_long)) return found;
   for (const ImageEntry& entry : parseImageTable(table).value_or(std::vector<ImageEntry>()))
     if (entry.kind == ImageEntry::Kind::kFile && is_long(entry.path)) found.push_back(entry.path);

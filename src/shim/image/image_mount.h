@@ -14,7 +14,8 @@ namespace cctl::shim {
 
 inline constexpr char kMetacopyAttribute[] = "trusted.overlay.metacopy";
 inline constexpr char kRedirectAttribute[] = "trusted.overlay.redirect";
-// On `.attributes` itself, once it is built. A copy without extended attributes lacks it.
+// An extended attribute that marks `.attributes` as completely built. A copy without extended
+// attributes lacks it, and so is built again.
 inline constexpr char kBuiltAttribute[] = "trusted.clusterctl.built";
 
 // The `.attributes` or `.root` of the release in `dir`.

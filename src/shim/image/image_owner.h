@@ -9,7 +9,7 @@
 
 namespace cctl::shim {
 
-// Root's group is never replaced.
+// The change of owner that an image's files get. Root's group is never replaced.
 struct OwnerChange {
   User from;
   User to;
@@ -19,8 +19,8 @@ struct OwnerChange {
 // accepts that as a layer since Linux 5.19.
 [[nodiscard]] Result<void> mountWithOwner(const std::string& tree, const OwnerChange& change);
 
-// For other hosts: changes each such file at or below `path`, which copies it to the writable
-// layer. It follows no link.
+// For hosts without ID-mapped mounts: changes the owner of each matching file at or below `path`,
+// which copies it to the writable layer. It follows no link.
 [[nodiscard]] Result<void> changeOwnerBelow(const std::string& path, const OwnerChange& change);
 
 }  // namespace cctl::shim

@@ -85,7 +85,8 @@ std::string withAliases(std::string_view text, uint32_t from, uint32_t to,
 std::vector<gid_t> groupsToInherit(const User& image_user, std::string_view groups) {
   std::vector<gid_t> ids = image_user.groups;
   std::erase_if(ids, [&](gid_t id) { return id == 0 || id == image_user.gid; });
-  // runc also looks a number up as a name, so the line "2000:x:0:" would turn 2000 into 0.
+  // Skip a line whose name is a number. runc also looks a number up as a name, so "2000:x:0:" would
+  // turn 2000 into 0.
   for (const std::string_view line : splitAt(groups, "\n")) {
     AccountFields fields = splitAt(line, ":");
     fields.resize(3);

@@ -42,7 +42,7 @@ class LogWalk {
     return paths;
   }
 
-  // The descriptor is invalid if the path leads to something other than `type`.
+  // Opens a path below the directory. The descriptor is invalid if it is not of this `type`.
   Result<Fd> open(const std::string& path, mode_t type) {
     std::deque<std::string> rest;
     prepend(path, rest);

@@ -29,7 +29,7 @@ class LogDirectory {
  public:
   static constexpr size_t kMostFiles = 100;
 
-  // The owner of the directory stands for the service.
+  // The directory's owner is taken to be the service's user, whose rights apply.
   explicit LogDirectory(std::string path);
 
   // The newest regular files that match the glob, without the shim's own. A `*` matches no `/`.

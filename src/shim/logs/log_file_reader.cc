@@ -41,7 +41,7 @@ LogFileReader::LogFileReader(FoundLogFile found, const protocol::LogFilesRequest
   // A text file may have zeros at one end, after a truncation or a power loss.
   const std::string tail = readUpTo(first_size_ - head_.size(), kLogFileSample);
   if (name_.ends_with(".gz") || head_.starts_with("\x1f\x8b")) {
-    // One that appears later has only lines that were read before their rotation.
+    // Skip an archive that appears during the reading. Its lines were read before their rotation.
     if (!from && archive_.emplace().open(Fd(::fcntl(file_.get(), F_DUPFD_CLOEXEC, 0))))
       stage_ = Stage::kExisting;
     is_plain_text_ = false;
@@ -78,7 +78,7 @@ void LogFileReader::seekBack() {
   if (offset_ == 0 || first_size_ - offset_ > 2 * kMostHeldOfLogFile) stage_ = Stage::kExisting;
 }
 
-// Only up to the size that the file had at first, because a program may write faster than this
+// Reads up to the size that the file had at first, because a program may write faster than this
 // reads.
 std::string LogFileReader::readExisting() {
   const std::string bytes =

@@ -19,7 +19,7 @@ class LogFileReader {
   LogFileReader(FoundLogFile found, const protocol::LogFilesRequest& request,
                 std::optional<uint64_t> from);
 
-  // Returns whole lines, or none.
+  // Reads a little further. Returns only whole lines, so it may return nothing.
   std::string step();
   // The last line, if it lacks its newline.
   std::string finish();
@@ -29,7 +29,8 @@ class LogFileReader {
   // Its name and position, and a problem that has not been reported yet.
   protocol::LogFilePart takePart();
 
-  // If `other` is a copy of this file, as `copytruncate` makes it: how much of it was read here.
+  // If `other` is a copy of this file, as `copytruncate` makes it: the offset up to which it has
+  // been read.
   std::optional<uint64_t> offsetInCopy(const FoundLogFile& other) const;
 
   uint64_t inode() const { return inode_; }
@@ -38,7 +39,7 @@ class LogFileReader {
  private:
   enum class Stage { kSeeking, kExisting, kAppended };
 
-  // Where the reading had come to, with the bytes before that place.
+  // A position in the file, with the bytes before it, by which a copy is recognized.
   struct Mark {
     uint64_t offset = 0;
     std::string before;

@@ -78,7 +78,7 @@ Result<int> becomeProgram(std::vector<std::string> argv) {
   return failErrno(errno, "cannot execute " + argv.front());
 }
 
-// The alarm outlasts the exec.
+// An alarm enforces the time limit, because it survives the exec.
 Result<std::string> runHostProgram(std::vector<std::string> argv) {
   const std::string name = argv.front();
   argv.front() = findProgram(name, kDefaultSearchPath, isExecutableFile);

@@ -20,12 +20,13 @@ class Child {
   Child(EventLoop& loop, int pid, Fd pidfd, OnExit on_exit = {});
   Child(const Child&) = delete;
   Child& operator=(const Child&) = delete;
-  // Does not signal or wait. A child that still runs is reaped with a later one, or by the anchor.
+  // Neither signals nor waits. A child that still runs is reaped together with a later one, or by
+  // the anchor.
   ~Child();
 
-  // 0 once it has ended.
+  // The child's PID, or 0 once it has ended.
   int pid() const { return pid_; }
-  // Blocks until it has ended.
+  // Kills the child, and blocks until it has ended.
   void kill();
   // Kills the group that it leads. Waits only for a moment, because it may hang in the kernel.
   void killGroup();
@@ -46,7 +47,7 @@ int forkWorker(const std::function<bool()>& work, int file);
 bool isChild(int pid);
 // The status and resource usage of a child that has ended. It stays a zombie.
 std::optional<protocol::ExitReport> peekExit(int pid);
-// False if it still runs.
+// Collects a child that has ended. False if it still runs.
 bool reapChild(int pid);
 // `status` is that of wait(2).
 void setWaitStatus(int status, protocol::ExitReport& report);

@@ -6,11 +6,13 @@
 
 namespace cctl::shim {
 
-// For this process and its workers. Empty: the shim's own user.
+// Sets the user of services that name none, for this process and its workers. Empty: the shim's own
+// user.
 void setDefaultUser(std::string name);
 const std::string& userNameOf(const protocol::GenerationSpec& spec);
 
-// The proxy and the master use the shim's private files, and so always have its user.
+// Whether it is the proxy or the master. Those use the shim's private files, and so always run as
+// its user.
 bool isBuiltInService(const std::string& name);
 
 }  // namespace cctl::shim

@@ -42,7 +42,7 @@ std::string netlinkAttribute(uint16_t type, const std::string& payload) {
   return bytes;
 }
 
-// The payload, or nothing.
+// The payload of the attribute with this type; empty if there is none.
 std::string_view findNetlinkAttribute(std::string_view attributes, uint16_t type) {
   while (attributes.size() >= sizeof(rtattr)) {
     const auto header = fromRawBytes<rtattr>(attributes);
@@ -91,8 +91,9 @@ Result<void> changeNetwork(uint16_t type, const std::string& payload, const std:
   return {};
 }
 
-// By default each end gets a queue for each processor, and removing those again is slow. If the two
-// had the same index, the kernel could take a second to notice that they are up.
+// Describes one end of a veth. It gets a single queue, because removing one for each processor is
+// slow. The two ends need different indexes, or the kernel may take a second to notice that they
+// are up.
 std::string vethEnd(const std::string& name, int index, unsigned flags = 0) {
   ifinfomsg header{};
   header.ifi_index = index;
@@ -204,7 +205,8 @@ Fd subscribeToNftables() {
   return socket;
 }
 
-// A tool such as fail2ban changes the elements of its sets all the time, which does not count.
+// Changes to the elements of sets do not count, because a tool such as fail2ban makes those all the
+// time.
 bool takeNftRemovals(const Fd& subscription) {
   std::array<char, 8192> buffer{};
   const ssize_t got = ::recv(subscription.get(), buffer.data(), buffer.size(), 0);

@@ -12,7 +12,7 @@
 
 namespace cctl::shim {
 
-// Both ends get the same name.
+// Creates a veth pair, whose ends both get this name.
 [[nodiscard]] Result<void> addVethPair(const std::string& name, const Fd& peer_network);
 // Its ends have the same MAC address and do without ARP, so neither needs an address for the other.
 [[nodiscard]] Result<void> addPointToPointVeth(const std::string& name,
@@ -38,14 +38,15 @@ struct KernelRoute {
 // TCP packets from this address and port are routed by that table.
 [[nodiscard]] Result<void> addTcpSourceRule(const std::string& ip, int port, uint8_t table);
 
-// Of a table of the family ip; 0 if there is none.
+// The number of rules in an nftables table of the family ip; 0 if there is no such table.
 size_t countNftRules(const std::string& table);
 // A non-blocking socket for the changes to all rules; invalid if the kernel has no nftables.
 Fd subscribeToNftables();
 // Reads what has arrived. True if a table, a chain or a rule may have been removed.
 bool takeNftRemovals(const Fd& subscription);
 
-// It keeps showing the namespace in which it was opened.
+// Opens a socket for listing TCP sockets. It keeps showing the network namespace in which it was
+// opened.
 [[nodiscard]] Result<Fd> openSocketTable();
 // The TCP ports that accept connections to this IPv4 address.
 [[nodiscard]] Result<std::set<int>> listeningPorts(const Fd& table, const std::string& ip);

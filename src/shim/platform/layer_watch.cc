@@ -22,7 +22,8 @@ namespace {
 
 std::string layerKeyOf(const LayerNote& note) { return note.owner + " " + note.spec; }
 
-// A job, or a program that crashes, may have no container just now. Its last copy speaks for it.
+// Looks for databases in the containers' layers. For a job or a crashed program without a
+// container, it uses the last copy that was set aside.
 LayerReport scanLayers(const std::string& root) {
   LayerReport report;
   for (const std::string& dir : containerDirs(root)) {

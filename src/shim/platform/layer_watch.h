@@ -11,7 +11,7 @@
 
 namespace cctl::shim {
 
-// By "SERVICE/INDEX SPEC".
+// What a scan has found in the layers. The keys are "SERVICE/INDEX SPEC".
 struct LayerReport {
   std::map<std::string, protocol::LayerDatabases> databases{};
 };

@@ -25,7 +25,7 @@ ContainerSweeper::ContainerSweeper(Host& host)
   if (exists(paths::containersDir(host.root))) sweepSoon();
 }
 
-// No other shim may follow.
+// Does a pending sweep now, because no other shim may follow to do it.
 ContainerSweeper::~ContainerSweeper() {
   host_.on_container = {};
   if (!timer_.pending()) return;

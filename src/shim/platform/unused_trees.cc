@@ -17,7 +17,8 @@
 namespace cctl::shim {
 namespace {
 
-// After a deploy's hook or check, its instances need the same tree.
+// How long an unused tree is kept after a deploy's hook or check, because the instances will need
+// it next.
 constexpr Millis kTreeAwaitsInstance{60'000};
 
 using TreeId = std::pair<dev_t, ino_t>;
@@ -28,7 +29,8 @@ std::optional<TreeId> treeIdOf(const std::string& path) {
   return TreeId(info.st_dev, info.st_ino);
 }
 
-// The container that verifies a backup is in its own sandbox, and may outlast a deploy.
+// Whether a backup is being verified for the instance. That container has its own sandbox, and may
+// outlast a deploy.
 bool hasScratchInstance(const Host& host, const protocol::InstanceRef& ref) {
   return std::ranges::any_of(
       entriesAt(paths::instanceDir(host.root, ref.service, ref.index)),
@@ -70,13 +72,13 @@ void removeUnusedImageTrees(Host& host) {
   const std::string containers = paths::containersDir(host.root);
   const auto names = listDir(containers);
   if (!names && names.error().code != Code::kNotFound) return;
-  // The databases of an ended container are still compared with its image.
+  // Keep the image of an ended container, because its databases are still compared with it.
   for (const std::string& name : names.value_or(std::vector<std::string>()))
     if (const auto id = treeIdOf(paths::join(paths::join(containers, name), layout::kImageLink)))
       unmounted.erase(*id);
   for (const auto& [id, images] : unmounted)
     if (std::ranges::none_of(images, [&](const auto* one) { return needsTree(host, *one); }))
-      std::ignore = host.store.removeStandIns(*images.front());  // or the next time
+      std::ignore = host.store.removeStandIns(*images.front());  // the next call retries a failure
 }
 
 }  // namespace cctl::shim

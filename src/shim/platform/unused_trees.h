@@ -6,7 +6,8 @@
 
 namespace cctl::shim {
 
-// It reads no generation while every tree is mounted, so it may be called often.
+// Removes the trees of images that no generation uses. It is cheap while every tree is mounted, so
+// it may be called often.
 void removeUnusedImageTrees(Host& host);
 
 }  // namespace cctl::shim

@@ -74,7 +74,8 @@ Result<void> addInit(ContainerOrder& order) {
   return {};
 }
 
-// It stays the same on every host, because some programs name their data after it.
+// The container's host name. It is the same on every host, because some programs name their data
+// after it.
 std::string containerHostname(const protocol::GenerationSpec& spec) {
   if (!spec.container->hostname.empty()) return spec.container->hostname;
   std::string name = fmt::format("{:.56}-{}", spec.service, spec.index);
@@ -82,7 +83,8 @@ std::string containerHostname(const protocol::GenerationSpec& spec) {
   return name;
 }
 
-// Published ports listen on the published address. An entry of the host's /etc/hosts comes first.
+// The address at which a container reaches its host: the published one, on which published ports
+// listen. An entry of the host's /etc/hosts takes precedence.
 std::string hostAddressFor(const Host& host, const ContainerSettings& settings) {
   if (readFile("/etc/hosts").value_or("").find(kNameOfHost) != std::string::npos) return "";
   std::vector<std::string> own = localAddresses();
@@ -152,7 +154,7 @@ std::map<std::string, std::string> containerEnvironment(const protocol::Generati
   marks.insert(spec.env.begin(), spec.env.end());
   marks.insert(image.env.begin(), image.env.end());
   marks.insert({{"PATH", kDefaultSearchPath}, {"PYTHONUNBUFFERED", "1"}});
-  marks.erase("CLUSTERCTL_NAMING");  // its directory also has the control socket
+  marks.erase("CLUSTERCTL_NAMING");  // hidden, because its directory also has the control socket
   return marks;
 }
 
@@ -204,7 +206,8 @@ Result<Launch> planContainer(const Host& host, const protocol::GenerationSpec& s
   if (spec.user == kAutoUser) {
     order.account_name = account;
     order.image_user = image.user;
-    // An image must not choose the IDs with which it opens the host's files.
+    // With mounts, the container gets none of the image's groups, because an image must not choose
+    // the IDs with which it opens the host's files.
     order.inherits_groups = settings.mounts.empty();
   }
   order.setuid = settings.setuid;
@@ -244,8 +247,7 @@ Result<Launch> planContainerTrial(const Host& host,
                                   const protocol::ContainerTrialRequest& request) {
   CCTL_TRY(ContainerOrder order, orderOnHost(host, ""));
   if (request.private_network) {
-    // A trial changes no firewall, so it has no way out on a host with only nft until that is set
-    // up.
+    // A trial changes no firewall rule. So it uses NAT only if that is set up already.
     const std::optional<NatState> nat = readNatState();
     order.private_network = true;
     order.wants_nat = nat && nat->problem.empty();

@@ -7,11 +7,13 @@ namespace cctl::shim {
 
 struct Host;
 
-// With `shared` paths, a ReleaseLinker must have run before with the same `files_dir`.
+// Plans the launch of a program that is no container. With `shared` paths, a ReleaseLinker must
+// have run before with the same `files_dir`.
 [[nodiscard]] Result<Launch> planOnHost(const Host& host, const protocol::GenerationSpec& spec,
                                         const Invocation& invocation);
 
-// Bit N is capability N. kRefused if the shim cannot grant them.
+// The spec's capabilities as a mask, in which bit N is capability N. kRefused if the shim cannot
+// grant them.
 [[nodiscard]] Result<uint64_t> capabilitiesOf(const protocol::GenerationSpec& spec);
 
 }  // namespace cctl::shim

@@ -72,10 +72,10 @@ Result<void> ensureSymbolicLink(const std::string& target, const std::string& pa
   return {};
 }
 
-// The inodes are compared because only the installed release is verified, and a repair replaces its
-// files. The verification also reports a missing source.
-// A new link changes the file's ctime, and so the release's fingerprint by what is added to
-// `drift`.
+// Links a file of the release into the tree, unless the inodes are the same already. They may
+// differ after a repair has replaced the installed file. A missing source is left to the
+// verification. A new link changes the file's ctime, and so the release's fingerprint by what is
+// added to `drift`.
 Result<void> ensureHardLink(const LinkPlan& plan, const std::string& file, uint64_t& drift) {
   const std::string source = paths::join(plan.release_dir, file);
   const std::string path = paths::join(plan.tree, file);
@@ -164,7 +164,7 @@ void ReleaseLinker::begin(const protocol::GenerationSpec& spec, const std::strin
     *total_drift = drift;
     return true;
   };
-  // The child does not report its error. A second attempt here yields it.
+  // The child reports no error text. After a failure, the work is repeated here to get that text.
   const auto end = [this, plan, total_drift, on_done = std::move(done),
                     alive = std::weak_ptr<bool>(alive_)](bool succeeded) {
     if (alive.expired()) return;

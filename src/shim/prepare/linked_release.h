@@ -29,8 +29,9 @@ class ReleaseLinker {
   // `host` must outlive it.
   explicit ReleaseLinker(const Host& host) : host_(host), child_(host.loop, 0) {}
 
-  // Call it once. `done` may destroy this object, and may be called before this returns. It always
-  // is for a spec without shared paths or an image, whose tree it builds instead.
+  // Call it once. `done` may destroy this object. It may be called before this returns, and always
+  // is if the spec has neither shared paths nor an image. For an image, the work is to build its
+  // tree.
   void begin(const protocol::GenerationSpec& spec, const std::string& files_dir, Done done);
 
  private:

@@ -11,8 +11,8 @@ class OwnerPass {
  public:
   using Done = std::function<void(const Result<void>&)>;
 
-  // The tree of an image must be built. `done` is called at once or from the loop, and may destroy
-  // this object.
+  // Gives the instance's files to its user, if that has changed. The tree of an image must be
+  // built. `done` is called at once or from the loop, and may destroy this object.
   void begin(Host& host, const protocol::GenerationSpec& spec, bool is_restart, const Done& done);
 
  private:

@@ -16,7 +16,8 @@
 namespace cctl::shim {
 namespace {
 
-// Before version 0.6.0, the record has the user only after a change.
+// The user that the instance last ran as. Before version 0.6.0, the record has it only after a
+// change, so this falls back to the current spec.
 std::string lastUserOf(const std::string& root, const protocol::InstanceRef& ref) {
   if (std::string user = readStorageRecord(root, ref).user; !user.empty()) return user;
   const auto spec =
@@ -36,14 +37,15 @@ void recreateAutoAccounts(const std::string& root) {
     if (!isAutoAccount(user) || findUser(user) ||
         ::stat(paths::logDir(root, ref.service, ref.index).c_str(), &info) != 0 || info.st_uid == 0)
       continue;
-    // If a number is taken, the instance's start creates the account.
+    // If the former number is taken, this fails, and the instance's start creates the account with
+    // another.
     runTool({"groupadd", "--system", fmt::format("--gid={}", info.st_gid), user},
             std::chrono::seconds(10));
     std::ignore = ensureAutoAccount(user, info.st_uid);
   }
 }
 
-// The directory `run` changes last, so that the next start repeats an interrupted change.
+// It changes the directory `run` last, so that the next start repeats an interrupted change.
 Result<void> followRenumberedUser(const std::string& root, const protocol::GenerationSpec& spec) {
   CCTL_TRY(const std::optional<User> user, userOf(spec));
   const auto generation = static_cast<uint64_t>(spec.generation);

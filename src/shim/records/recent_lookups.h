@@ -11,10 +11,10 @@
 
 namespace cctl::shim {
 
-// Of those that have asked, and still run.
+// The processes that have looked a service up, and still run.
 struct LookupClients {
   std::set<int> pids;
-  // In place of those that have ended, such as the commands of a script: their sessions' leaders.
+  // For those that have ended, such as the commands of a script: the leaders of their sessions.
   std::set<int> session_leaders;
 };
 
@@ -22,7 +22,7 @@ class RecentLookups {
  public:
   static constexpr Millis kRemembered{15'000};
 
-  // With its start time, so that a reused PID is not taken for it.
+  // A PID with its start time, so that a reused PID is not mistaken for it.
   struct Process {
     int pid = 0;
     uint64_t start_ticks = 0;

@@ -25,7 +25,7 @@ Result<void> writeContainerConfig(const ContainerSettings& settings, const std::
                                   const protocol::ConfigFile& file, mode_t mode) {
   const std::string path = paths::join(conf_dir, file.path);
   CCTL_CHECK(makeDirs(path.substr(0, path.rfind('/'))));
-  // The mount of a file would still show the old one after a rename.
+  // Overwrite a mounted file in place. After a rename, the container would still see the old one.
   CCTL_CHECK(settings.config_mounts.contains(file.path) ? overwriteInPlace(path, file.content, mode)
                                                         : replaceFile(path, file.content, mode));
   struct stat dir {};

@@ -14,7 +14,7 @@
 
 namespace cctl::shim {
 
-// The file gets the owner of `conf_dir`.
+// Writes a container's config file, with the owner of `conf_dir`.
 [[nodiscard]] Result<void> writeContainerConfig(const ContainerSettings& settings,
                                                 const std::string& conf_dir,
                                                 const protocol::ConfigFile& file, mode_t mode);

@@ -47,7 +47,7 @@ Result<void> ensureStandIn(const std::string& dir, const protocol::ReleaseFile& 
     if (is_copy ? S_ISREG(info.st_mode) && sha256HexOfFile(path).value_or("") == content.sha256
                 : isStandInFor(content, path))
       return {};
-    // A running container would read zeros if this file became a hole.
+    // Remove the file first. If it were changed in place, a running container would read zeros.
     CCTL_CHECK(removeTree(path));
   }
   if (is_copy) {
@@ -62,7 +62,7 @@ Result<void> ensureStandIn(const std::string& dir, const protocol::ReleaseFile& 
   return {};
 }
 
-// chown(2) clears set-ID bits.
+// It sets the mode after the owner, because chown(2) clears set-ID bits.
 Result<void> createStandIn(TreeCursor& tree, const ImageEntry& entry, uint64_t size) {
   const auto [dir, name] = tree.at(entry.path);
   const Fd file(::openat(dir, name, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, entry.mode & 0777));

@@ -17,14 +17,15 @@ namespace cctl::shim {
                                          const protocol::ReleaseFile& content,
                                          const std::string& path);
 
-// The same for a free path and a file below `content/`. It also gives the file the owner, mode and
-// time of `entry`, at a fraction of the system calls.
+// Like ensureStandIn(), for a path that does not exist yet and a file below `content/`. It also
+// sets the owner, mode and time of `entry`, with far fewer system calls.
 [[nodiscard]] Result<void> createStandIn(TreeCursor& tree, const ImageEntry& entry, uint64_t size);
 
 // Whether a container reads `content`, a file below `content/`, through `path`.
 bool isStandInFor(const protocol::ReleaseFile& content, const std::string& path);
 
-// Removes what is not part of the release from one directory, because containers would see it.
+// Removes from one directory the files that are not part of the release, because containers would
+// see them.
 [[nodiscard]] Result<void> removeExtraContent(const ReleaseManifest& release,
                                               const std::string& dir, const ImageEntry& directory);
 

@@ -44,8 +44,9 @@ std::string linkTargetAt(const std::string& path) {
   return target.substr(0, size < 0 ? 0 : static_cast<size_t>(size));
 }
 
-// Each call is made only if it is needed, because it would change the ctime that verification
-// watches. chown(2) clears set-ID bits and capabilities.
+// Gives a file the owner, mode and attributes of its entry. It changes only what differs, because
+// each call updates the ctime that verification watches. The owner comes first, because chown(2)
+// clears set-ID bits and capabilities.
 bool applyAttributes(const ImageEntry& entry, const char* path) {
   struct stat info {};
   if (::lstat(path, &info) != 0) return errno == ENOENT;
@@ -106,8 +107,9 @@ class RootBuilder {
   }
 
  private:
-  // cron, for one, ignores a file with a second link. The tree's links must be on the disk first.
-  // A file under `renamed/` keeps its link, because only the table knows its place in the tree.
+  // Removes each file's first name once the tree has a link to it, because some programs, such as
+  // cron, ignore a file with two links. The tree's links must be on the disk first. A file under
+  // `renamed/` stays, because only the table knows its place in the tree.
   Result<void> removeOriginals() const {
     bool is_synced = false;
     for (const ImageEntry& entry : entries_) {
@@ -128,7 +130,7 @@ class RootBuilder {
     return entry.path.empty() ? root_ : paths::join(root_, entry.path);
   }
 
-  // Null unless createStandIn() does all that the entry needs.
+  // The content of an entry that createStandIn() can create completely. Otherwise null.
   const protocol::ReleaseFile* contentOfPlainFile(const ImageEntry& entry) const {
     if (entry.kind != EntryKind::kFile || !entry.target.empty() || !entry.capabilities.empty())
       return nullptr;
@@ -146,7 +148,7 @@ class RootBuilder {
     if (first == nullptr || first >= &entry || first->kind != EntryKind::kFile ||
         !first->target.empty())
       return fail(Code::kCorrupt, "the image's table has a hard link to no file");
-    // Only the first name has content.
+    // Of a file's hard links, only the first has content in the release.
     if (content->path.starts_with(kImageContent))
       CCTL_CHECK(ensureExtendedAttribute(pathOf(*first), kRedirectAttribute, "/" + first->path));
     return ensureLink(entry, pathOf(*first));
@@ -166,7 +168,8 @@ class RootBuilder {
     return {};
   }
 
-  // In one step, because a running container would remember that the file was missing.
+  // Replaces a hard link atomically, because a running container would cache that the file was
+  // missing.
   Result<void> replaceLink(const ImageEntry& entry, const std::string& source) const {
     const std::string fresh = paths::join(root_, ".clusterctl-new");
     if (::link(source.c_str(), fresh.c_str()) != 0 || !applyAttributes(entry, fresh.c_str()) ||
@@ -207,7 +210,8 @@ class RootBuilder {
   const std::string root_;
 };
 
-// A tree that was built keeps its kind, because containers may use it.
+// Decides whether the tree has only attributes. A tree that exists keeps its kind, because
+// containers may use it.
 Result<bool> prepareForSeparateTree(const ReleaseManifest& release, const std::string& dir) {
   for (const std::string_view name : {paths::kImageRoot, paths::kImageAttributes})
     if (release.find(name) != nullptr || release.hasDirectory(std::string(name)))
@@ -236,7 +240,8 @@ Result<void> ensureImageRoot(const ReleaseManifest& release, const std::string& 
   CCTL_TRY(const std::vector<ImageEntry> entries,
            readVerified(release, dir, kImageTable, kMaxImageTable).and_then(parseImageTable));
   CCTL_TRY(const Fd top, openFile(dir, O_RDONLY | O_DIRECTORY));
-  // The host's users must not reach set-ID programs, or files that happen to have their uid.
+  // Close the directory to the host's users. They must not reach set-ID programs, or files that
+  // happen to have their uid.
   struct stat info {};
   if (::flock(top.get(), LOCK_EX) != 0 || ::fstat(top.get(), &info) != 0 ||
       ((info.st_mode & 077) != 0 && ::fchmod(top.get(), 0500) != 0))

@@ -13,7 +13,8 @@
 
 namespace cctl::shim {
 
-// `dir` is the release's directory. kRefused unless it is an image for this host.
+// Reads the config of the installed image in `dir`. kRefused unless the release is an image for
+// this host.
 [[nodiscard]] Result<ImageConfig> readInstalledConfig(const ReleaseManifest& release,
                                                       const std::string& dir);
 

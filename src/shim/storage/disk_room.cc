@@ -22,7 +22,7 @@ FreeSpace freeSpaceAt(std::string dir) {
     dir.erase(std::max<size_t>(dir.rfind('/'), 1));
   struct statvfs disk {};
   if (::statvfs(dir.c_str(), &disk) != 0 || disk.f_blocks == 0)
-    return {info.st_dev, UINT64_MAX >> 8};  // it has no known size
+    return {info.st_dev, UINT64_MAX >> 8};  // a file system of unknown size counts as large enough
   return {info.st_dev, disk.f_bavail * disk.f_frsize,
           std::min<uint64_t>(disk.f_blocks * disk.f_frsize / 20, kLargestReserve)};
 }

@@ -11,7 +11,8 @@ namespace cctl::shim {
 // kRefused unless `bytes` fit on the file systems of `dirs`, which need not exist yet.
 [[nodiscard]] Result<void> checkRoomFor(uint64_t bytes, const std::vector<std::string>& dirs,
                                         const char* what = "the snapshot");
-// For the time of the restore, because its size is an estimate.
+// Fails if the disk is nearly full. A restore calls it while it runs, because its size is only an
+// estimate.
 [[nodiscard]] Result<void> checkNotFull(const std::string& dir);
 
 }  // namespace cctl::shim

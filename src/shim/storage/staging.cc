@@ -35,7 +35,8 @@ std::vector<std::string> stagedCopies(const CopyTarget& to) {
   return copies;
 }
 
-// Found before the copy, which may take hours, instead of at the rename.
+// Checks that a copy could replace the directory. That is done before the copy, which may take
+// hours.
 Result<void> checkReplaceable(const CopyTarget& to, bool imports) {
   if (const auto disks = mountsBelow(readMountTable(), withoutLinks(to.dir)); !disks.empty())
     return fail(Code::kRefused,
@@ -67,7 +68,8 @@ Result<protocol::DataSummary> receiveInto(const std::string& staging, int in,
   return packTree(tree, -1, accounts);
 }
 
-// After a loss of power, `dir` is the old or the new tree, if its file system can exchange them.
+// Replaces `dir` with `tree`. If the file system can exchange two directories, a loss of power
+// leaves either the old or the new one.
 Result<void> replaceDir(const std::string& tree, const std::string& dir, const std::string& aside) {
   if (::rename(tree.c_str(), dir.c_str()) == 0) return {};  // it was missing or empty
   if (::rename(tree.c_str(), aside.c_str()) != 0) return failErrno(errno, aside);
@@ -107,10 +109,11 @@ Result<protocol::DataSummary> stageData(const std::string& root,
   CCTL_TRY(const CopyTarget to, copyTargetOf(root, instance, request.volume));
   CCTL_CHECK(checkReplaceable(to, request.imports));
   if (request.has_volumes) CCTL_CHECK(markVolumes(root, instance, true));
-  // The writer of an abandoned copy may be removing it too, which makes either of the two fail.
+  // Ignore errors: the writer of an abandoned copy may be removing it at the same time.
   for (const std::string& copy : stagedCopies(to)) std::ignore = removeTree(copy);
   const std::string staging = stagingDir(to, randomHex(6));
-  // The source of a move has left out the names if they do not apply.
+  // An import for a container keeps numeric owners. For a move, the source has already omitted
+  // names that do not apply.
   const bool is_numeric = request.imports && hasVolumes(root, instance);
   const std::optional<FileOwner> owner =
       request.imports && !is_numeric ? ownerUnlessRoot(to.dir) : std::nullopt;

@@ -28,11 +28,12 @@ struct CopyTarget {
                                                       const protocol::DataWriteRequest& request,
                                                       int in);
 
-// Sets `free`, `in_place` and `irreplaceable`.
+// Sets `free`, `in_place` and `irreplaceable` in the reply.
 void addRoomForCopy(const std::string& root, const protocol::InstanceRef& instance,
                     const CopyTarget& to, protocol::DataInfo& info);
 
-// Only renames, or begins a swap. The caller then finishes that, and syncs the directories.
+// Puts a staged copy in place. It only renames, or begins a swap. The caller then finishes that,
+// and syncs the directories.
 [[nodiscard]] Result<protocol::DataCommitReply> commitData(
     const std::string& root, const protocol::DataCommitRequest& request, const CopyTarget& to,
     WallTime now);
