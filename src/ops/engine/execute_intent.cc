@@ -18,6 +18,8 @@
 #include "ops/runs/deploy_hooks.h"
 #include "ops/runs/work_in_progress.h"
 #include "ops/secrets/value_keepers.h"
+#include "ops/serving/availability.h"
+#include "ops/serving/serving.h"
 #include "ops/serving_checks/full_hosts.h"
 #include "ops/serving_checks/replica_set.h"
 
@@ -70,12 +72,12 @@ Result<void> compareInstances(Operation& operation, const Intent& intent,
 
 // A full host usually has the earlier release, so no push has failed there. Stopping its instances
 // first would still lose them. checkMayLeaveOut() refuses a rollout that may not go on without it.
-// Such a rollout loses nothing by a reload, so that is simply tried.
+// One that stops nothing first has nothing to lose, and so simply tries.
 void leaveOutFullHosts(Operation& operation, Planned& planned) {
-  const bool may_go_on = planned.plan.is_recovery || planned.intent.skips_unfit;
-  const HostErrors full =
-      findFullHosts(operation, planned.snapshot,
-                    may_go_on ? hostsToChange(planned) : hostsOf(itemsOf<StartStep>(planned.plan)));
+  if (!planned.plan.is_recovery && !planned.intent.skips_unfit &&
+      !findDeepestDip(planned.plan, findServing(planned.snapshot)))
+    return;
+  const HostErrors full = findFullHosts(operation, planned.snapshot, hostsToChange(planned));
   if (!full.empty() && hasOtherHost(planned.intent, planned.snapshot.desired, full))
     leaveOut(full, planned);
 }

@@ -73,14 +73,14 @@ class Outage(Scenarios):
     def test_a_stopped_dependent_instance_on_a_full_host_blocks_no_rollback(self):
         self.dependent_on_a_full_host()
         self.assertIn("stop it to go on without it", self.c.run("rollback", "api", check=3).stdout)
-        self.c.run("stop", "front/1", check=None)
+        self.c.run("stop", "front/1", "--yes", check=2)
         self.c.run("rollback", "api", check=None)
         self.assertEqual(self.c.versions("api"), ["1", "1"])
 
     def test_a_pending_reload_on_a_full_host_blocks_no_other_service(self):
         self.deployed("aside", place="{hosts: [host1]}", more="env: {LEVEL: one}\n")
         self.dependent_on_a_full_host()
-        self.c.run("stop", "api/1", check=None)
+        self.c.run("stop", "api/1", "--yes", check=2)
         self.c.edit("aside", "LEVEL: one", "LEVEL: two")
         self.assertNotIn("was edited", self.c.run("plan").stdout)
         self.c.run("apply", "--yes", check=None)
@@ -121,9 +121,9 @@ class Outage(Scenarios):
         self.assertEqual(self.c.json("rollback", "api")["kept"], ["tags"])
 
     def test_a_reload_takes_an_instance_that_is_starting_last(self):
-        self.deployed("api", place="{hosts: [host1, host2, host3]}", start_timeout="1h")
+        self.deployed("api", place="{hosts: [host1, host2, host3]}", start_timeout="30s")
         self.c.bed.behavior = lambda _process, _host: {"never_ready": True}
-        self.c.bed.ask("kill-process", host=1, pid=self.pids("api")[0])
+        self.c.bed.ask("kill-process", host=1, pid=self.c.bed.processes(1)[0]["pid"])
         self.c.bed.ask("sleep", ms=1000)
         report = self.c.json("reload", "api", check=2)
         self.assertEqual([one["instance"] for one in report["failures"]], ["api/0"])
