@@ -299,7 +299,7 @@ Result<int> fetchOne(Context& context, const Target& target, const CoresOptions&
     return kExitOk;
   }
   for (const auto& [host, error] : view.errors)
-    context.progress().warning(host.str(), "left out: " + error.message);
+    context.progress().warning(host.str(), "skipped: " + error.message);
   CCTL_TRY(ops::HostConnection * host, (*context.fleet())->await(found->host));
   context.progress().phase(
       fmt::format("fetching {} from {}", humanSize(found->core.size), found->host));

@@ -66,7 +66,7 @@ std::string leftoverText(const ops::ServicePlan& plan, const Painter& painter) {
   else if (!plan.unfinished.empty() && plan.under_way.empty())
     line(ops::withRemedies(plan.open_text, plan.remedies));
   else if (!plan.unfinished.empty())
-    line(fmt::format("a roll-out of {} is under way: {}{}", plan.unfinished, plan.under_way,
+    line(fmt::format("a rollout of {} is under way: {}{}", plan.unfinished, plan.under_way,
                      plan.unfinished == plan.version.str() || plan.version.empty()
                          ? std::string()
                          : fmt::format("; {} was deployed before", plan.version)));
@@ -104,7 +104,7 @@ std::string serviceText(const ops::ServicePlan& plan, bool diff, const Painter& 
   text = wrapped(text, painter.tableColumns());
   if (diff) text += diffText(plan.changes(), painter);
   for (const HostName& host : plan.skipped)
-    text += fmt::format("    {}: unreachable, left out\n", host);
+    text += fmt::format("    {}: skipped, because it is unreachable\n", host);
   return text;
 }
 
@@ -346,7 +346,7 @@ std::string appliedText(const ops::AppliedService& one) {
   text +=
       leftAloneText({failures.begin(), failures.end() - std::ssize(one.outcome.laterFailures())});
   if (!one.outcome.skipped.empty())
-    text += fmt::format("; left out: {}", foldHosts(one.outcome.skipped));
+    text += fmt::format("; skipped: {}", foldHosts(one.outcome.skipped));
   return text + "\n";
 }
 
@@ -404,7 +404,7 @@ Result<int> reportApplied(Context& context, const ops::ApplyOutcome& outcome,
                       : applied != kExitOk ? "done in part"
                       : all_deployed && !other.still_differs &&
                               std::ranges::none_of(plan.services, &ops::ServicePlan::keepsCanary)
-                          ? "all is as the inventory says"
+                          ? "applied everything"
                           : "done",
                       humanDuration(outcome.took),
                       applied != kExitOk ? "; 'clusterctl plan' says what is left"
@@ -455,7 +455,7 @@ Result<void> confirmLosses(Context& context, const ops::Proposal& plan) {
     losses.emplace_back("brings back a secret that a colleague has replaced");
   if (std::ranges::any_of(plan.services, &ops::ServicePlan::ends_https))
     losses.emplace_back("turns HTTPS off");
-  if (plan.hasRemovals()) losses.emplace_back("takes instances away for good");
+  if (plan.hasRemovals()) losses.emplace_back("removes instances");
   if (losses.empty()) return {};
   const std::string all = fmt::format("{}", fmt::join(losses, ", and "));
   if (context.globals().yes) context.progress().phase("--yes accepts that this " + all);

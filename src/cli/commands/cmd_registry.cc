@@ -330,7 +330,7 @@ std::string syncText(const ops::SyncOutcome& outcome, bool dry_run) {
         "{}: the stale lock of an interrupted operation {}\n", service,
         dry_run ? "would be taken over, and the operation recovered" : "was taken over");
   for (const auto& [service, what] : outcome.to_settle)
-    text += fmt::format("{}: the interrupted roll-out of {} would be recovered\n", service, what);
+    text += fmt::format("{}: the interrupted rollout of {} would be recovered\n", service, what);
   for (const auto& [service, advice] : outcome.advice)
     text += fmt::format("{}: {}\n", service, advice);
   for (const std::string& change : outcome.reconciled)

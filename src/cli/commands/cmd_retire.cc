@@ -231,7 +231,7 @@ std::string retireText(const ServiceName& service, const ops::RetireOutcome& out
   for (const auto& [host, error] : outcome.failed) text += printable(error.message) + "\n";
   text += fmt::format("{}: {} removed in {}", service, counted(outcome.removed.size(), "instance"),
                       humanDuration(outcome.took));
-  if (!outcome.skipped.empty()) text += fmt::format("; left out: {}", foldHosts(outcome.skipped));
+  if (!outcome.skipped.empty()) text += fmt::format("; skipped: {}", foldHosts(outcome.skipped));
   if (retireExitCode(outcome) != kExitOk)
     return text + "; run the same command again to remove the rest\n";
   return text + "; its history, logs, data and releases stay\n";

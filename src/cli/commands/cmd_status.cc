@@ -243,7 +243,7 @@ std::string statusText(Context& context, const StatusView& view,
         lock == ops::LockStatus::kLive && desired != view.wanted.desired.end() &&
         !desired->second.rolling_to.empty() && (!target || target->includes(service)))
       text += painter.paint(
-          Style::kWarn, fmt::format("{}: a roll-out of {} is in progress or incomplete\n", service,
+          Style::kWarn, fmt::format("{}: a rollout of {} is in progress or incomplete\n", service,
                                     desired->second.unfinished()));
   for (const auto& [service, desired] : view.wanted.desired)
     if (const std::string left = ops::retiredInPart(service, desired);

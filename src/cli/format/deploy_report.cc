@@ -80,8 +80,7 @@ std::string asBefore(const ops::DeployOutcome& outcome) {
       others += fmt::format("{}{} at {}", others.empty() ? "" : ", ", one.id, one.version);
   if (!others.empty()) return fmt::format("all is as before: {}, but {}", before, others);
   if (!outcome.unfinished.empty())
-    return fmt::format("all is as it was, with the roll-out of {} not finished",
-                       outcome.unfinished);
+    return fmt::format("all is as it was, with the rollout of {} not finished", outcome.unfinished);
   return before + " is back";
 }
 
@@ -111,7 +110,7 @@ std::string deployResult(const ops::DeployRequest& request, const ops::DeployOut
     if (!outcome.plan.held.empty())
       text += fmt::format(", {} stopped before", outcome.plan.held.size());
     text += leftAloneText(outcome.failures);
-    if (!outcome.skipped.empty()) text += fmt::format("; left out: {}", foldHosts(outcome.skipped));
+    if (!outcome.skipped.empty()) text += fmt::format("; skipped: {}", foldHosts(outcome.skipped));
     if (outcome.post_deploy)
       text += "; post_deploy did not succeed, and the same deploy runs it again";
     return text + "\n";
@@ -135,7 +134,7 @@ std::string deployResult(const ops::DeployRequest& request, const ops::DeployOut
           what, took, request.service);
     case Code::kFailed:
       return fmt::format(
-          "{}: failed after {} and stopped there, not rolled back: instances done stay: see "
+          "{}: failed after {}, and was not rolled back; the finished instances stay; see "
           "'clusterctl status {}'\n",
           what, took, request.service);
     default:
@@ -152,7 +151,7 @@ std::string deployPlanText(const ServiceName& service, const ops::DeployOutcome&
   std::string text;
   if (!outcome.unfinished.empty())
     text = fmt::format(
-        "{}: a roll-out of {} is incomplete; this one continues from its current state\n", service,
+        "{}: a rollout of {} is incomplete; this one continues from its current state\n", service,
         outcome.unfinished);
   text += planText(outcome.planned, outcome.plan, painter);
   for (const std::string& route : outcome.routes) text += "    " + route + "\n";

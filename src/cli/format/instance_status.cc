@@ -76,8 +76,8 @@ std::string instanceNote(const protocol::InstanceStatus& status, const HostName&
     const bool is_replaced = !desired->rolling_to.empty() && !status.current && status.wanted;
     if (!placed_here || is_replaced || wrong.contains(ops::Wrong::kOrphan))
       notes.push_back(desired->rolling_to.empty()             ? "stray"
-                      : desired->rolling_to == status.version ? "of the roll-out"
-                                                              : "until the roll-out ends");
+                      : desired->rolling_to == status.version ? "of the rollout"
+                                                              : "until the rollout ends");
     const ops::Held* stop = ops::stopOf(*desired, status.index);
     if (placed_here && stop != nullptr) notes.push_back("stopped by " + stop->by);
     if (placed_here && isDrained(status, records))

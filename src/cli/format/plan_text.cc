@@ -182,7 +182,7 @@ std::string planText(const PlanInput& input, const Plan& plan, const Painter& pa
   }
   for (const InstanceId& id : plan.held) text += fmt::format("    {}: stays stopped\n", id);
   if (!plan.kept.empty())
-    text += fmt::format("    {} as it should be\n", counted(plan.kept.size(), "instance"));
+    text += fmt::format("    {} unchanged\n", counted(plan.kept.size(), "instance"));
   return text;
 }
 

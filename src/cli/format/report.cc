@@ -163,7 +163,7 @@ Json withPropagation(const ops::Propagation& propagation, Json json) {
     error = fmt::format("{} on {}: {}", failures[0].value("instance", ""),
                         failures[0].value("host", ""), failures[0].value("problem", ""));
   else if (const Json skipped = json.value("skipped_hosts", Json::array()); !skipped.empty())
-    error = "left out: " + skipped[0].get<std::string>();
+    error = "skipped: " + skipped[0].get<std::string>();
   return json;
 }
 

@@ -271,7 +271,7 @@ void checkCycles(const Inventory& inventory, Problems& problems) {
         return link.ordered && std::ranges::count(cycle, link.target) > 0;
       });
     });
-    problems.add(placeOf(first, {key}), fmt::format("{} goes round: {}", key, path),
+    problems.add(placeOf(first, {key}), fmt::format("{} has a cycle: {}", key, path),
                  has_guest  ? "the owner of the data starts first, so give its link `ordered: "
                               "false`, or remove its dependency"
                  : has_link ? "give the link of the service that starts first `ordered: false`, as "

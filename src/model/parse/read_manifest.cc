@@ -669,7 +669,7 @@ class ManifestReader {
     }
     // The error for the unknown key `https` says what to write.
     if (map.ok() && named != 1 && node.find("https") == nullptr)
-      problems_.add(node.where(), what + " wants one probe",
+      problems_.add(node.where(), what + " needs exactly one probe",
                     "write one of {tcp: main}, {http: \"admin:/healthz\"}, {grpc: main}, "
                     "{exec: [bin/check]} and {notify: true}");
     readHttpOptions(map, node, probe ? std::get_if<HttpProbe>(&*probe) : nullptr);

@@ -132,7 +132,7 @@ PlannedChange strayOf(const PlanInput& input, const OldGeneration& stray) {
           stray.host,
           {},
           observed == input.observed.end() ? input.version : observed->version,
-          {fmt::format("generation {} is left over from an incomplete roll-out", stray.generation)},
+          {fmt::format("generation {} is left over from an incomplete rollout", stray.generation)},
           {}};
 }
 

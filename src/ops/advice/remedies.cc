@@ -177,9 +177,9 @@ std::string openChangeText(const Desired& desired) {
       return fmt::format("an interrupted {} is still incomplete",
                          open.restores ? "restore" : "move");
     case OpenKind::kFirstDeploy:
-      return fmt::format("its first roll-out, of {}, is incomplete", desired.unfinished());
+      return fmt::format("its first rollout, of {}, is incomplete", desired.unfinished());
     case OpenKind::kDeploy:
-      return fmt::format("the interrupted roll-out of {} is incomplete", desired.unfinished());
+      return fmt::format("the interrupted rollout of {} is incomplete", desired.unfinished());
     case OpenKind::kRollback:
       return fmt::format("the interrupted rollback to {} is incomplete", desired.unfinished());
     case OpenKind::kCanary:

@@ -73,7 +73,7 @@ Result<void> pushSpec(Operation& operation, const ServiceName& service, const st
     if (!replies[i]) errors.emplace(hosts[i]->name, replies[i].error());
   if (errors.empty()) return {};
   const Error error = describeHostErrors(errors);
-  return fail(error.code, "nothing was started or stopped: the spec was not taken: {}",
+  return fail(error.code, "nothing was started or stopped: could not store the spec: {}",
               error.message);
 }
 

@@ -165,8 +165,7 @@ Result<void> requireEveryHost(const std::vector<HostConnection*>& hosts,
     if (!results[i]) errors.emplace(hosts[i]->name, results[i].error());
   if (errors.empty()) return {};
   if (codeOf(errors) == Code::kCancelled) return fail(Code::kCancelled, "interrupted");
-  std::string text =
-      "nothing was started or stopped: the release could not be brought to every host";
+  std::string text = "nothing was started or stopped: could not copy the release to every host";
   for (const auto& [name, error] : errors) text += "\n  " + error.message;
   return fail(codeOf(errors), "{}", text);
 }

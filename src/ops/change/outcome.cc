@@ -59,7 +59,7 @@ ChangeEnd DeployOutcome::end() const {
   for (const InstanceFailure& one : failures) parts.push_back(one.text());
   if (planned.canary_only) parts.emplace_back(kStoppedAfterCanary);
   for (const InstanceFailure& one : laterFailures()) parts.push_back(one.problem);
-  for (const HostName& host : skipped) parts.push_back(fmt::format("left out: {}", host));
+  for (const HostName& host : skipped) parts.push_back(fmt::format("skipped: {}", host));
   return parts.empty() ? ChangeEnd()
                        : ChangeEnd{Ending::kPartial, fmt::format("{}", fmt::join(parts, "; "))};
 }

@@ -25,7 +25,7 @@ void chooseMoves(Operation& operation, const DrainRequest& request, const HostMa
     if (host != request.host) continue;
     if (desired.version.empty())
       outcome.stuck.push_back(
-          {id, fmt::format("{}: the first roll-out of {}, {}, has not come to its end", id,
+          {id, fmt::format("{}: the first rollout of {}, {}, has not come to its end", id,
                            id.service, desired.unfinished())});
     else if (request.on_stuck == OnStuck::kStop && std::ranges::count(mark.stopped, id) > 0)
       outcome.stuck.push_back({id, fmt::format("{} was to be stopped before", id)});

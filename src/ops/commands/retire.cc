@@ -50,7 +50,7 @@ Result<ChangeEnd> retireLocked(Operation& operation, Change& change, const Inten
                 done.error->message, failed.empty() ? "" : "\n" + failed);
   if (!failed.empty()) return ChangeEnd{Ending::kPartial, failed};
   if (outcome.skipped.empty()) return ChangeEnd();
-  return ChangeEnd{Ending::kPartial, fmt::format("left out: {}", fmt::join(outcome.skipped, ", "))};
+  return ChangeEnd{Ending::kPartial, fmt::format("skipped: {}", fmt::join(outcome.skipped, ", "))};
 }
 
 }  // namespace

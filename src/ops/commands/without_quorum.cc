@@ -21,7 +21,7 @@ Result<LifecycleOutcome> selectOnHosts(Operation& operation, const LifecycleRequ
       continue;
     }
     if (report.error().code == Code::kCancelled) return fail(report.error());
-    operation.events.warning(host.str(), "left out: " + report.error().message);
+    operation.events.warning(host.str(), "skipped: " + report.error().message);
     outcome.skipped.push_back(host);
   }
   const Selection selection = selectReported(request.selector(), reports);

@@ -76,7 +76,7 @@ Result<ConcernedHosts> awaitConcerned(Operation& operation, const std::vector<Ho
                 error.message);
   }
   for (const auto& [host, error] : errors) {
-    warnOfHost(operation, host, error, "left out: " + error.message);
+    warnOfHost(operation, host, error, "skipped: " + error.message);
     concerned.skipped.push_back(host);
   }
   return concerned;

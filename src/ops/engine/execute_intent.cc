@@ -183,7 +183,7 @@ Result<void> markBegun(const Execution& run, const Planned& part) {
   if (!part.intent.isRollout()) return {};
   if (const std::string unfinished = part.snapshot.desired.unfinished();
       !unfinished.empty() && openKindOf(part.snapshot.desired) != OpenKind::kCanary)
-    operation.events.warning(service.str(), fmt::format("a roll-out of {} is incomplete, and {}",
+    operation.events.warning(service.str(), fmt::format("a rollout of {} is incomplete, and {}",
                                                         unfinished, effectOnOpenRollout(part)));
   if (stagesValues(part)) {
     CCTL_TRY(const ValueUpdate update, valueUpdateOf(run, part));
@@ -209,7 +209,7 @@ void noteEarlierRun(const Planned& part, PlanOutcome& outcome) {
   error = {Code::kPartial,
            fmt::format(
                "{}the changes of this run were undone, but {} {} at {} since the incomplete "
-               "roll-out of {}; {}",
+               "rollout of {}; {}",
                outcome.failures.empty() ? error->message + "\n" : "", fmt::join(kept, ", "),
                kept.size() == 1 ? "stays" : "stay", version, before.unfinished(),
                remediesText(forOpenChange(factsOf(part.snapshot, part.intent.setting.inventory))))};

@@ -195,7 +195,7 @@ Result<void> adopt(const Execution& run, const Plan& plan, const Progress& progr
   for (const OldGeneration& one : orphans) {
     operation.events.warning(
         one.id.text(),
-        fmt::format("stopping generation {} on {}, left over from a roll-out that was not finished",
+        fmt::format("stopping generation {} on {}, left over from a rollout that was not finished",
                     one.generation, one.host));
     CCTL_CHECK(run.effects.stop(one.place(), one.generation));
   }

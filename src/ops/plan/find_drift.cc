@@ -396,7 +396,7 @@ void checkMoves(const Facts& facts, Differences& found) {
 
 void checkRollout(const Snapshot& snapshot, Differences& found) {
   const Desired& desired = snapshot.desired;
-  const std::string rollout = "the interrupted roll-out of " + desired.unfinished();
+  const std::string rollout = "the interrupted rollout of " + desired.unfinished();
   Drift& one = found.emplace_back(Drift{Wrong::kInterrupted, {snapshot.service, -1}});
   one.is_recovery = true;
   one.is_repairable = allRunAsDesired(snapshot);

@@ -15,7 +15,7 @@ Event endWithHost(const protocol::InstanceRef& ref, GenerationRecord& record) {
   const auto last = protocol::decodeReply<protocol::ExitReport>(record.last_exit.text);
   if (last && last->stopped_for == kStoppedForShutdown) record.last_exit = {};
   Event event = eventAbout({ref, record.generation}, EventKind::kLost,
-                           "ended with its host, which was started again since");
+                           "stopped when its host lost power or restarted");
   event.pid = record.process->pid;
   return event;
 }

@@ -28,8 +28,8 @@ void answerDurably(Storage& storage, ReplyTo<T> done, T value, const char* outco
       [done = std::move(done), value = std::move(value), outcome](const Result<void>& written) {
         if (written) return done(value);
         done(fail(written.error().context(
-            fmt::format("{}, but the shim cannot write it down, and a loss of power would undo it: "
-                        "make room on its disk, or repair the disk",
+            fmt::format("{}, but the shim cannot save its state, so a loss of power would undo "
+                        "that; make room on the disk, or repair it",
                         outcome))));
       });
 }

@@ -478,7 +478,7 @@ class MoveTest(Scenarios):
         self.c.edit("tried", "[host1]", "[host2]")
         done = self.c.run("apply", "-y", "tried", check=2)
         self.assertIn("1 failed and stays as it was", done.stdout)
-        self.assertNotIn("all is as the inventory says", done.stdout)
+        self.assertNotIn("applied everything", done.stdout)
         self.assertEqual(self.c.endpoints("tried"), before)
         self.assertIn("~ tried/0 from host1 to host2", self.c.run("plan", "tried").stdout)
 

@@ -102,7 +102,7 @@ class RolloutTest(Scenarios):
             return [one for one in found if one["version"] == version and one["pid"]]
         deploy = self.c.start("deploy", service, version)
         found = self.c.wait_for(started, what=f"the start of {version}")
-        self.assertEqual([one["note"] for one in found], ["of the roll-out"])
+        self.assertEqual([one["note"] for one in found], ["of the rollout"])
         deploy.send_signal(signal.SIGINT)
         deploy.communicate(timeout=60)
         self.assertEqual(deploy.returncode, 130)
@@ -574,7 +574,7 @@ class UnreachableTest(Scenarios):
         self.assertEqual({e["version"] for e in self.c.endpoints("away")}, {"1.0.0"})
         self.c.edit("away", "drain: 1s", "drain: 1s, max_unreachable: 1")
         done = self.c.run("deploy", "away", "1.1.0", check=4)
-        self.assertIn("left out: host3", done.stdout)
+        self.assertIn("skipped: host3", done.stdout)
         self.c.bed.heal(3)
         self.c.run("deploy", "away", "1.1.0")
         self.assertEqual(self.c.versions("away"), ["1.1.0", "1.1.0"])
@@ -756,14 +756,14 @@ class UnreachableTest(Scenarios):
     def test_a_host_lost_midway_is_left_out_within_the_budget(self):
         done = self.lose_host3_midway("midway", ", max_unreachable: 1")
         self.assertEqual(done.returncode, 4, done.stdout + done.stderr)
-        self.assertIn("left out: host3", done.stdout)
+        self.assertIn("skipped: host3", done.stdout)
         self.assertEqual(self.near("midway"), ["1.1.0", "1.1.0"])
         self.check_repaired("midway", "partial")
 
     def test_a_host_lost_while_it_is_pushed_to_is_left_out_within_the_budget(self):
         done = self.lose_host3_midway("pushed", ", max_unreachable: 1", before=(1, "push"))
         self.assertEqual(done.returncode, 4, done.stdout + done.stderr)
-        self.assertIn("host3: left out: ", done.stderr)
+        self.assertIn("host3: skipped: ", done.stderr)
         self.assertEqual(self.near("pushed"), ["1.1.0", "1.1.0"])
         self.check_repaired("pushed", "partial")
 
@@ -909,7 +909,7 @@ class AfterAKillTest(Scenarios):
         _, done = self.c.run_faulty(2, "kill", "deploy", "half", "2.0.0", name="start")
         self.assertEqual(done.returncode, -9)
         done = self.c.run("migrate", "half/1", "--to", "host3")
-        self.assertIn("a roll-out of 2.0.0 by ", done.stderr)
+        self.assertIn("a rollout of 2.0.0 by ", done.stderr)
         self.assertIn("a move does not resume it", done.stderr)
         self.assertEqual(self.c.json("status", "half")["services"]["half"]["rolling_to"], "2.0.0")
         entries = self.c.json("history", "half")["entries"]
@@ -917,7 +917,7 @@ class AfterAKillTest(Scenarios):
         done = self.c.run("deploy", "half", "3.0.0", check=3)
         self.assertIn("all is as before: 1.0.0, but half/0 at 2.0.0", done.stdout)
         self.assertEqual(self.c.json("status", "half")["services"]["half"]["rolling_to"], "2.0.0")
-        self.assertIn("half: the interrupted roll-out of 2.0.0", self.c.run("sync").stdout)
+        self.assertIn("half: the interrupted rollout of 2.0.0", self.c.run("sync").stdout)
         self.c.run("deploy", "half", "2.0.0")
         self.assertEqual(self.c.versions("half"), ["2.0.0"] * 2)
         self.assertEqual(self.c.json("status", "half")["services"]["half"]["rolling_to"], "")

@@ -321,7 +321,7 @@ class StoredData(unittest.TestCase):
         self.assertTrue(any(one["check"] == "defaults" and "worker" in one["problem"] for one in findings))
         findings = [one for one in findings if one["check"] != "defaults"]
         # The recording has an interrupted rollout, which is a finding once its lock is stale.
-        findings = [one for one in findings if not one["problem"].startswith("locked: its first roll-out")]
+        findings = [one for one in findings if not one["problem"].startswith("locked: its first rollout")]
         self.assertEqual([(one["level"], one["problem"]) for one in findings if one["check"] not in about_the_machine],
                          list(expected))
         self.assertEqual(self.c.instances("worker")["worker/1"]["state"], "stopped")

@@ -38,8 +38,8 @@ class HostsTest(unittest.TestCase):
         rehearsed = c.run("deploy", "web", "1.1.0", "--skip-unreachable", "--dry-run", check=4)
         self.assertIn("web/0 on host2: replace as 1.1.0", rehearsed.stdout)
         done = c.run("deploy", "web", "1.1.0", "--skip-unreachable", check=4)
-        self.assertEqual(done.stderr.count("host3: left out: "), 1)
-        self.assertIn("left out: host3", done.stdout)
+        self.assertEqual(done.stderr.count("host3: skipped: "), 1)
+        self.assertIn("skipped: host3", done.stdout)
         self.assertIn("1.1.0", {e["version"] for e in c.endpoints("web") if e["host"] == "host2"})
         # Back again, it runs what it last knew, until the next deploy.
         c.bed.boot(3)

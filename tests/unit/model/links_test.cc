@@ -71,7 +71,7 @@ TEST_CASE("links: a wrong one is one error on its line") {
       {"connect: {x: {service: api, port: debug}}", "listens only on loopback"},
       {"connect: {x: {service: dns, port: udp}}", "dns has no TCP port \"udp\""},
       {"connect: {x: shards}", "would fork its data"},
-      {"connect: {x: app}\nports: {main: auto}", "connect goes round: app → app"},
+      {"connect: {x: app}\nports: {main: auto}", "connect has a cycle: app → app"},
       {"connect: {x: app}\nports: {main: auto}", "`ordered: false`"},
       {"connect: {x: {service: db, local_port: 0}}", "connect.x.local_port"},
       {"connect: {x: {service: db, local_port: 21000}}", "lies in the pool"},

@@ -163,8 +163,8 @@ TEST_CASE("cycles are shown as paths") {
                      {"inv/services/c.yaml", manifest("c", "a")},
                      {"inv/services/d.yaml", manifest("d", "d")}});
   CHECK(textOf(loadInventory(files, "inv").problems) ==
-        "inv/services/a.yaml:4:13: depends_on goes round: a → b → c → a; remove one of these\n"
-        "inv/services/d.yaml:4:13: depends_on goes round: d → d; remove one of these\n");
+        "inv/services/a.yaml:4:13: depends_on has a cycle: a → b → c → a; remove one of these\n"
+        "inv/services/d.yaml:4:13: depends_on has a cycle: d → d; remove one of these\n");
 }
 
 TEST_CASE("a fixed port that two services want on one host is warned of") {

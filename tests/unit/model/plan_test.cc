@@ -123,7 +123,7 @@ TEST_CASE("one that waits to be restarted after a crash is stopped for the new o
 }
 
 TEST_CASE(
-    "left-overs of an unfinished roll-out: the current generation counts, the other is a stray") {
+    "left-overs of an unfinished rollout: the current generation counts, the other is a stray") {
   const Manifest manifest = manifestOf(UpgradeOrder::kStartFirst);
   PlanInput input{
       &manifest, Version("2"), placementOn({"a"}), {ready(0, "a", "1", 1), ready(0, "a", "2", 2)},

@@ -89,7 +89,7 @@ TEST_CASE("a change carries the files that differ or are new, a stray its genera
   stray.current = false;
   const Planned strays = planned({at(0, "a")}, {running(0, "a"), stray});
   CHECK(told(strays) ==
-        Lines{"stop-stray s/0 on a: generation 2 is left over from an incomplete roll-out"});
+        Lines{"stop-stray s/0 on a: generation 2 is left over from an incomplete rollout"});
   stray.version = Version("0");
   const Planned beside = planned({at(0, "a")}, {running(0, "a", false), stray});
   const std::vector<PlannedChange> changes = changesOf(beside.input, beside.plan);
