@@ -43,6 +43,12 @@ const protocol::InstanceStatus* Snapshot::current(const HostName& host, int inde
   return found == hosts.end() ? nullptr : findGeneration(found->second.instances, index);
 }
 
+const Loss* Snapshot::lossOf(const Placed& placed) const {
+  if (const auto down = lost.find(placed.host); down != lost.end()) return &down->second;
+  const auto found = witnessed.lost.find(placed);
+  return found == witnessed.lost.end() || hosts.contains(placed.host) ? nullptr : &found->second;
+}
+
 bool Snapshot::isReady(const HostName& host, int index) const {
   const auto found = hosts.find(host);
   return found != hosts.end() &&

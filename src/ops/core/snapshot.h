@@ -27,10 +27,16 @@ enum class LockStatus {
   kStale,  // its holder was interrupted
 };
 
-// The leader's verdict that a host runs nothing that clients can use.
+// The leader's verdict that a host, or one instance there, runs nothing that clients can use.
 struct Loss {
   Millis silence{0};
   bool is_certain = false;  // it has booted without its shim; otherwise it is only silent
+};
+
+// What witnesses have found of the instances on hosts that have no heartbeat, but are not down.
+struct Witnessed {
+  std::map<Placed, Loss> lost{};  // they answer no witness
+  std::set<Placed> ready{};       // their answer shows that they may get clients again
 };
 
 // What a master remembers of a service's lapses; see withdrawals.h.
@@ -57,7 +63,10 @@ struct Snapshot {
   std::optional<HostName> data_host{};   // of a guest: where the owner of its data is placed
   std::optional<LapseHistory> lapses{};  // known only to a master
   std::string owner_returns_to{};        // of a guest; see addOwnerOfData()
+  Witnessed witnessed{};                 // known only to the leader
 
+  // Null unless its host is down, or it answers no witness.
+  const Loss* lossOf(const Placed& placed) const;
   // The generation that a boot would start; null if there is none or the host did not answer.
   const protocol::InstanceStatus* current(const HostName& host, int index) const;
   bool isReady(const HostName& host, int index) const;  // any generation

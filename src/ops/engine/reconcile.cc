@@ -245,9 +245,12 @@ ChangeEnd endOfRepairs(const Reconciled& result, bool was_recovery) {
   if (was_recovery) parts.insert(parts.begin(), "recovered from an interrupted change");
   const FailoverOutcome& failover = result.failover;
   for (const Move& move : failover.moved)
-    parts.push_back(fmt::format(
-        "{} moved from {}, {}, to {}", move.id, move.from,
-        failover.given_up.contains(move.id) ? "where it kept failing" : "which is down", move.to));
+    parts.push_back(fmt::format("{} moved from {}, {}, to {}", move.id, move.from,
+                                failover.given_up.contains(move.id) ? "where it kept failing"
+                                : failover.unanswered.contains(move.id)
+                                    ? "where it answered no witness"
+                                    : "which is down",
+                                move.to));
   const bool did_something = !parts.empty();
   for (const auto* failures : {&failover.failures, &result.failures})
     for (const InstanceFailure& one : *failures)

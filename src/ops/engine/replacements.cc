@@ -18,8 +18,10 @@
 namespace cctl::ops {
 namespace {
 
-// The registry must confirm each loss, and neither the pause nor the brake may be on.
-Result<Placement> confirmedLosses(Operation& operation, const std::vector<Drift>& differences,
+// The registry must confirm that a host is down, and neither the pause nor the brake may be on. The
+// findings of witnesses were renewed under the lock.
+Result<Placement> confirmedLosses(Operation& operation, const Snapshot& snapshot,
+                                  const std::vector<Drift>& differences,
                                   const FailoverSetting& setting,
                                   const std::set<HostName>& drained) {
   CCTL_TRY(const std::set<HostName> down, readDownHosts(operation.registers));
@@ -29,7 +31,8 @@ Result<Placement> confirmedLosses(Operation& operation, const std::vector<Drift>
       !brakeReason(down, operation.inventory().hosts.size(), state, drained).empty())
     return lost;
   for (const Drift& one : differences)
-    if (one.kind == Wrong::kLost ? down.contains(one.host) : !setting.tried.contains(one.id))
+    if (one.kind == Wrong::kLost ? down.contains(one.host) || !snapshot.lost.contains(one.host)
+                                 : !setting.tried.contains(one.id))
       lost.push_back({one.id, one.host});
   return lost;
 }
@@ -181,7 +184,8 @@ Result<void> failOver(Operation& operation, Lease& lease, const Snapshot& snapsh
                       const std::vector<Drift>& differences, const FailoverSetting& setting,
                       FailoverOutcome& outcome) {
   CCTL_TRY(const std::set<HostName> drained, readDrained(operation.registers));
-  CCTL_TRY(const Placement lost, confirmedLosses(operation, differences, setting, drained));
+  CCTL_TRY(const Placement lost,
+           confirmedLosses(operation, snapshot, differences, setting, drained));
   if (lost.empty()) return {};
   CCTL_TRY(const RunSetting current,
            deployedSetting(operation, snapshot.service, deployedTarget(snapshot.desired)));
@@ -195,7 +199,10 @@ Result<void> failOver(Operation& operation, Lease& lease, const Snapshot& snapsh
   std::map<RolloutTarget, std::vector<Move>> by_target;
   for (const Move& move : targets.moves) {
     by_target[targetAfterLoss(snapshot, move.id.index, setting.seen_specs)].push_back(move);
-    if (!snapshot.lost.contains(move.from)) outcome.given_up.insert(move.id);
+    if (snapshot.lossOf({move.id, move.from}) == nullptr)
+      outcome.given_up.insert(move.id);
+    else if (!snapshot.lost.contains(move.from))
+      outcome.unanswered.insert(move.id);
   }
   for (const auto& [target, moves] : by_target) {
     CCTL_TRY(const RunSetting deployed, target == deployedTarget(snapshot.desired)

@@ -28,6 +28,7 @@ struct FailoverOutcome {
   std::string why_stuck;                  // the hosts by reason
   std::vector<InstanceFailure> failures;  // on the hosts that were chosen
   std::set<InstanceId> given_up;          // of those that were tried, the ones whose host is up
+  std::set<InstanceId> unanswered;        // and the ones that answered no witness
 };
 
 // Starts replacements on other hosts, and records and publishes each as soon as it is ready. It

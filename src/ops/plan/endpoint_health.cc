@@ -11,8 +11,21 @@ namespace {
 // A shorter outage of a service's only host leaves its connections open.
 constexpr Millis kSilentAfter{10'000};
 
+const Loss* lossBehind(const Snapshot& snapshot, const Endpoint& endpoint) {
+  return snapshot.lossOf({endpoint.instance, endpoint.host});
+}
+
+// Whether an instance on an unheard host may get clients again. A host that has been skipped may
+// run an outdated or replaced instance, and only its shim can tell.
+bool isClearedByWitness(const Snapshot& snapshot, const Endpoint& endpoint) {
+  return snapshot.witnessed.ready.contains({endpoint.instance, endpoint.host}) &&
+         !snapshot.hosts.contains(endpoint.host) && !endpoint.degraded &&
+         !snapshot.desired.left_on.contains(endpoint.host.str());
+}
+
 Sight sightIn(const Snapshot& snapshot, const Endpoint& endpoint) {
-  if (snapshot.lost.contains(endpoint.host)) return Sight::kHostDown;
+  if (lossBehind(snapshot, endpoint) != nullptr) return Sight::kHostDown;
+  if (isClearedByWitness(snapshot, endpoint)) return Sight::kReady;
   const auto host = snapshot.hosts.find(endpoint.host);
   return host == snapshot.hosts.end() ? Sight::kUnknown : sightOf(endpoint, host->second.instances);
 }
@@ -55,6 +68,7 @@ std::optional<Millis> returnsIn(const Snapshot& snapshot, const Endpoint& endpoi
                                 const WithdrawalVerdict* withdrawal) {
   if (mustNotReturn(snapshot.desired, endpoint)) return std::nullopt;
   const Millis after_crash = holdOf(snapshot.holds, endpoint);
+  if (isClearedByWitness(snapshot, endpoint)) return after_crash;
   if (withdrawal != nullptr)
     return withdrawal->because == Sight::kReady ? std::optional(after_crash) : std::nullopt;
   const auto* status = statusBehind(endpoint, snapshot.hosts.at(endpoint.host).instances);
@@ -124,7 +138,7 @@ std::vector<Drift> findHealthDifferences(const Snapshot& snapshot, const std::se
       if (*wait == Millis(0)) ++serving;
     } else if (endpoint.state != EndpointState::kReady) {
       continue;
-    } else if (sight == Sight::kHostDown && !snapshot.lost.at(endpoint.host).is_certain) {
+    } else if (sight == Sight::kHostDown && !lossBehind(snapshot, endpoint)->is_certain) {
       silent.push_back(&endpoint);
     } else if (sight == Sight::kReady && holdOf(snapshot.holds, endpoint) > Millis(0)) {
       // It was restarted faster than the leader could act.
@@ -146,7 +160,7 @@ std::vector<Drift> findHealthDifferences(const Snapshot& snapshot, const std::se
   if (serving == 0 && last_resort.empty() && !silent.empty()) {
     const Endpoint& last = *silent.back();
     silent.pop_back();
-    if (!last.silent) found.push_back(silenced(last, snapshot.lost.at(last.host)));
+    if (!last.silent) found.push_back(silenced(last, *lossBehind(snapshot, last)));
   }
   for (const Endpoint* endpoint : silent) found.push_back(switched(*endpoint, Sight::kHostDown));
   addAddresses(snapshot, found);

@@ -272,12 +272,14 @@ void checkLost(const Facts& facts, Differences& found) {
   const Snapshot& snapshot = facts.snapshot;
   std::set<HostName> down;
   for (const auto& [host, loss] : snapshot.lost) down.insert(host);
+  for (const auto& [placed, loss] : snapshot.witnessed.lost) down.insert(placed.host);
   if (down.empty() || facts.manifest == nullptr || !facts.manifest->failover ||
       facts.desired.spec_digest.empty())
     return;
   for (const Placed& placed : findLostInstances(snapshot.service, facts.desired, down))
-    found.emplace_back(about(Wrong::kLost, placed)).due_in = std::max(
-        Millis(0), facts.manifest->failover->after - snapshot.lost.at(placed.host).silence);
+    if (const Loss* loss = snapshot.lossOf(placed))
+      found.emplace_back(about(Wrong::kLost, placed)).due_in =
+          std::max(Millis(0), facts.manifest->failover->after - loss->silence);
 }
 
 // ---- what runs where it should not ----

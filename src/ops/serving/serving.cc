@@ -44,7 +44,7 @@ std::vector<Replica> replicasOf(const Snapshot& snapshot) {
   std::vector<Replica> replicas;
   for (const Endpoint& one : snapshot.published) {
     Replica& replica = replicas.emplace_back(Replica{&one});
-    if (snapshot.lost.contains(one.host)) continue;
+    if (snapshot.lossOf({one.instance, one.host}) != nullptr) continue;
     const auto host = snapshot.hosts.find(one.host);
     const auto* report = host != snapshot.hosts.end() ? &host->second.instances : nullptr;
     replica.serving = servingOf(&one, report);

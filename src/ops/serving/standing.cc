@@ -18,8 +18,9 @@ Standing standingOf(const Snapshot& snapshot, const Placed& placed) {
       .is_published = endpoint != nullptr && endpoint->state == EndpointState::kReady};
   const HostName& host = standing.is_published ? endpoint->host : placed.host;
   const auto report = snapshot.hosts.find(host);
-  if (snapshot.lost.contains(host) || report == snapshot.hosts.end()) {
-    standing.obstacle = snapshot.lost.contains(host) ? Obstacle::kHostLost : Obstacle::kHostSilent;
+  const bool is_lost = snapshot.lossOf({placed.instance, host}) != nullptr;
+  if (is_lost || report == snapshot.hosts.end()) {
+    standing.obstacle = is_lost ? Obstacle::kHostLost : Obstacle::kHostSilent;
     return standing;
   }
   if (standing.is_published) standing.status = statusBehind(*endpoint, report->second.instances);

@@ -11,8 +11,9 @@ namespace {
 
 constexpr int kObstaclesFormat = 1;
 constexpr size_t kMostObstacles = 200;
-constexpr std::array<std::string_view, 4> kObstacleNames = {"failed-failover", "missing-spec",
-                                                            "unreadable-spec", "unstaged"};
+constexpr std::array<std::string_view, 8> kObstacleNames = {
+    "failed-failover", "missing-spec",      "unreadable-spec", "unstaged",
+    "unanswered",      "unanswered-braked", "answering",       "unverified"};
 
 // It skips the kinds that a later release adds.
 Obstacles obstaclesFrom(const Json& list) {

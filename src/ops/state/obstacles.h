@@ -19,6 +19,11 @@ struct Obstacle {
     kMissingSpec,     // no reachable host has the deployed spec
     kUnreadableSpec,
     kUnstaged,  // `host` could not be given the release or the secrets
+    // What witnesses have found of an instance whose host has no heartbeat, but is not down.
+    kUnanswered,
+    kUnansweredBraked,  // and too many hosts are unheard for a failover
+    kAnswering,
+    kUnverified,  // their failures may be those of a firewall
   };
   Kind kind = Kind::kFailedFailover;
   std::string service{};
@@ -26,6 +31,8 @@ struct Obstacle {
   std::string host{};
   std::string why{};
   WallTime since{};
+
+  bool isFromWitnesses() const { return kind >= Kind::kUnanswered; }
   bool operator==(const Obstacle&) const = default;
 };
 using Obstacles = std::vector<Obstacle>;

@@ -14,6 +14,8 @@ namespace {
 constexpr char kQuorumLost[] = "quorum-lost";
 // Ends the variant of a host, so that its alert is corrected once if it has promised a failover.
 constexpr char kFailoverFailed[] = ", failover failed";
+// The same for the first instance there that answers no witness.
+constexpr char kUnansweredVariant[] = ", unanswered";
 constexpr Millis kQuorumLostAfter{3'000};
 constexpr Millis kFirstQuorumWithin{15'000};  // after a master's start
 constexpr Millis kProblemAlertAfter{10'000};
@@ -228,17 +230,18 @@ void AlertLedger::followHosts(const AlertInput& input) {
     std::string detail = problem.text.substr(cause);
     for (const std::string& note : problem.notes) detail += "\n  " + note;
     const bool lasts = state.open.contains(key) && !state.open.at(key).ended;
+    const auto flag = [&](bool holds, const char* variant) {
+      const bool held = lasts && state.open.at(key).variant.find(variant) != std::string::npos;
+      return holds || held ? variant : "";
+    };
     raise(input, key,
           {.event = *problem.alert,
            .host = problem.host,
            .summary = fmt::format("{} {}", problem.host, problem.text.substr(0, cause)),
            .detail = detail,
-           .variant =
-               fmt::format("{}{}", hostStateName(*input.cluster.stateOf(problem.host)),
-                           problem.failover_has_failed ||
-                                   (lasts && state.open.at(key).variant.ends_with(kFailoverFailed))
-                               ? kFailoverFailed
-                               : ""),
+           .variant = fmt::format("{}{}{}", hostStateName(*input.cluster.stateOf(problem.host)),
+                                  flag(problem.has_unanswered, kUnansweredVariant),
+                                  flag(problem.failover_has_failed, kFailoverFailed)),
            .instances =
                lasts ? std::vector<std::string>() : movableInstances(input.cluster, problem.host),
            .pages_after = problem.takes_service_down ? Millis(0) : kPageEventAfter,

@@ -75,7 +75,7 @@ std::optional<Json> changeBetween(const ClusterSnapshot& before, const ClusterSn
                         changed.services.insert(name.str());
                     });
   const bool master = before.inventory != after.inventory || before.alerts != after.alerts ||
-                      before.ingress != after.ingress ||
+                      before.ingress != after.ingress || before.obstacles != after.obstacles ||
                       visibleFields(before.master) != visibleFields(after.master);
   forEachDifference(before.differences, after.differences,
                     [&](const ServiceName& name, const auto&, const auto&) {

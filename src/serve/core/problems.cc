@@ -11,6 +11,7 @@
 #include "serve/core/causes.h"
 #include "serve/core/replica_sets.h"
 #include "serve/core/service_problems.h"
+#include "serve/core/witness_notes.h"
 
 namespace cctl::serve {
 namespace {
@@ -89,7 +90,10 @@ void addAffected(const ClusterSummary& summary, const HostView& host, ClusterPro
       problem.critical = true;
       problem.takes_service_down |= manifest == nullptr || !manifest->isJob();
     }
-    if (!may_be_lost) continue;
+    const size_t notes = problem.notes.size();
+    if (is_here && host.state != HostState::kDown)
+      addWitnessNotes(summary, name, moves_by_itself, problem);
+    if (!may_be_lost || problem.notes.size() > notes) continue;
     const ops::HostLoss loss{
         host.name, host.state == HostState::kDown, moves_by_itself,
         is_here ? ops::findFailedFailover(*cluster.obstacles, name.str(), host.name.str())
@@ -136,6 +140,7 @@ void addHostProblems(const ClusterSummary& summary, const HostView& host,
   problem.loses_member =
       std::ranges::count(summary.snapshot->master.registry_members, host.name) > 0;
   addAffected(summary, host, problem);
+  problem.critical |= problem.has_unanswered;
   std::stable_partition(problem.next.begin(), problem.next.end(),
                         [](const NextStep& step) { return step.aim != Aim::kGiveUpData; });
   // A drained host may be switched off. Its master stays placed there.

@@ -35,6 +35,7 @@ struct ClusterProblem {
   bool loses_member = false;
   bool takes_service_down = false;  // one that is no job has no other ready instance
   bool failover_has_failed = false;
+  bool has_unanswered = false;  // an instance there answers no witness
 
   std::string event{};  // of the kind kAlert
   bool blames_dependency = false;

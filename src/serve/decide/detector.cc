@@ -231,16 +231,21 @@ std::vector<HostName> Detector::retry(const HostName& name, Watched& host, size_
   return due;
 }
 
-void Detector::question(const HostName& name, Watched& host, Millis now,
-                        DetectorActions& actions) const {
+std::vector<HostName> Detector::witnessesOf(const HostName& name) const {
+  const Watched& host = hosts_.at(name);
   std::vector<HostName> witnesses;
   for (const HostName& witness : host.proven)
     if (witnesses.size() < kWitnesses && state(witness) == HostState::kUp)
       witnesses.push_back(witness);
-  // An unproven witness cannot condemn the host, but a banner that it gets clears it.
   for (const HostName& witness : candidates(name, host.proven, kWitnesses - witnesses.size()))
     witnesses.push_back(witness);
-  for (const HostName& witness : witnesses) actions.probes.push_back({name, witness, now});
+  return witnesses;
+}
+
+// An unproven witness cannot condemn the host, but a banner that it gets clears it.
+void Detector::question(const HostName& name, Watched& host, Millis now,
+                        DetectorActions& actions) const {
+  for (const HostName& witness : witnessesOf(name)) actions.probes.push_back({name, witness, now});
   host.next_probe = now + kProbeEvery;
 }
 

@@ -57,6 +57,8 @@ class Detector {
   DetectorActions tick(Millis now);
 
   HostState state(const HostName& host) const;
+  // Hosts that are up. Those that are known to reach it come first.
+  std::vector<HostName> witnessesOf(const HostName& name) const;
   // The host itself has confirmed it.
   bool runsNothing(const HostName& host) const;
   // Since the last heartbeat or restart.

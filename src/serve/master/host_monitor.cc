@@ -251,7 +251,9 @@ void HostMonitor::updateBrake() {
   if (was_braked == brake.empty())
     context_.announce("brake", {}, {},
                       was_braked ? "the brake is off" : "the brake is on: " + brake);
-  if (is_freed) revisitServicesOn(down);
+  if (!is_freed) return;
+  for (const auto& [host, witnesses] : unheard().witnesses) down.insert(host);
+  revisitServicesOn(down);
 }
 
 void HostMonitor::revisitServicesOn(const std::set<HostName>& hosts) {
@@ -261,6 +263,18 @@ void HostMonitor::revisitServicesOn(const std::set<HostName>& hosts) {
     if (std::ranges::any_of(ops::recordedHosts(service->desired, service->endpoints.endpoints),
                             [&](const HostName& host) { return hosts.contains(host); }))
       context_.revisit(name, Millis(0));
+}
+
+UnheardHosts HostMonitor::unheard() const {
+  const std::lock_guard lock(mutex_);
+  UnheardHosts unheard;
+  std::set<HostName> absent =
+      hostsIn({HostState::kShimDown, HostState::kSshdDown, HostState::kCutOff});
+  if (absent.empty()) return unheard;
+  for (const HostName& host : absent) unheard.witnesses[host] = detector_.witnessesOf(host);
+  absent.merge(hostsIn({HostState::kDown, HostState::kSuspect, HostState::kConnecting}));
+  unheard.is_braked = !ops::brakeReason(absent, hosts_.size(), switch_, drained_).empty();
+  return unheard;
 }
 
 Losses HostMonitor::losses() const {

@@ -14,6 +14,12 @@ struct Losses {
   bool may_move = false;                // neither paused nor braked, and no mass loss is emerging
 };
 
+// The hosts that have no heartbeat, but are not down.
+struct UnheardHosts {
+  std::map<HostName, std::vector<HostName>> witnesses;  // of each
+  bool is_braked = false;  // for their instances, the brake counts every host that is not up
+};
+
 // Thread-safe.
 class HostMonitor {
  public:
@@ -30,6 +36,7 @@ class HostMonitor {
   void onDialFailed(const HostName& host, const Error& error);
 
   Losses losses() const;
+  UnheardHosts unheard() const;
 
  private:
   struct SshAddress {

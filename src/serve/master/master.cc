@@ -81,6 +81,7 @@ class RunningMaster final : public Master, private SessionListener {
   bool tick() {
     campaign_.noteAlive();
     hosts_.tick();
+    witnesses_.tick();
     ingress_.tick();
     budget_.refill();
     if (is_loaded_ || !services_.hasReadAll()) return true;
@@ -197,7 +198,8 @@ class RunningMaster final : public Master, private SessionListener {
   InstanceReports reports_{context_};
   ReleaseCopies copies_{context_};
   ObstacleRecord obstacles_{context_};
-  Repairs repairs_{context_, hosts_, reports_, obstacles_};
+  InstanceWitnesses witnesses_{context_, hosts_, obstacles_};
+  Repairs repairs_{context_, hosts_, reports_, witnesses_, obstacles_};
   ServiceMonitor services_{context_, repairs_};
   IngressMonitor ingress_{context_};
   SettingsMonitor settings_{context_};

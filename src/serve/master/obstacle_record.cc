@@ -6,17 +6,23 @@
 #include "model/core/utf8.h"
 
 namespace cctl::serve {
+namespace {
+
+// The model's obstacles are sorted by it.
+auto subjectOfObstacle(const ops::Obstacle& one) {
+  return std::tie(one.kind, one.service, one.index, one.host);
+}
+
+}  // namespace
 
 void ObstacleRecord::add(ops::Obstacle obstacle) {
   constexpr size_t kLongestReason = 500;
   obstacle.why = printable(obstacle.why.substr(0, obstacle.why.find('\n')), kLongestReason);
   obstacle.since = context_.runtime.clock->wall();
-  const auto subject = [](const ops::Obstacle& one) {
-    return std::tie(one.kind, one.service, one.index, one.host);
-  };
   context_.model.updateObstacles([&](ops::Obstacles& all) {
-    const auto place = std::ranges::lower_bound(all, subject(obstacle), {}, subject);
-    if (place != all.end() && subject(*place) == subject(obstacle))
+    const auto place =
+        std::ranges::lower_bound(all, subjectOfObstacle(obstacle), {}, subjectOfObstacle);
+    if (place != all.end() && subjectOfObstacle(*place) == subjectOfObstacle(obstacle))
       place->why = obstacle.why;
     else
       all.insert(place, obstacle);
@@ -31,6 +37,17 @@ void ObstacleRecord::removeIf(const ServiceName& service,
       return one.service == service.str() && has_ended(one);
     });
   });
+}
+
+void ObstacleRecord::setFindingsOfWitnesses(ops::Obstacles findings) {
+  std::ranges::sort(findings, {}, subjectOfObstacle);
+  bool has_changed = false;
+  context_.model.updateObstacles([&](ops::Obstacles& all) {
+    const auto first = std::ranges::find_if(all, &ops::Obstacle::isFromWitnesses);
+    has_changed = !std::equal(first, all.end(), findings.begin(), findings.end());
+    all.insert(all.erase(first, all.end()), findings.begin(), findings.end());
+  });
+  if (has_changed) share();
 }
 
 void ObstacleRecord::share(Millis delay) {

@@ -17,6 +17,8 @@ class ObstacleRecord {
   void add(ops::Obstacle obstacle);
   void removeIf(const ServiceName& service,
                 const std::function<bool(const ops::Obstacle&)>& has_ended);
+  // Replaces all obstacles that are from witnesses.
+  void setFindingsOfWitnesses(ops::Obstacles findings);
   // Writes or reads the register soon, and from then on at intervals.
   void share(Millis delay = Millis(0));
 

@@ -57,10 +57,18 @@ const char* reasonText(ops::Sight because) {
   }
 }
 
-std::string healthText(const Drift& change) {
+std::string lossText(const ops::Snapshot& snapshot, const HostName& host) {
+  return snapshot.lost.contains(host) ? fmt::format("{} is down", host)
+                                      : fmt::format("it answers no witness on {}", host);
+}
+
+std::string healthText(const ops::Snapshot& snapshot, const Drift& change) {
   if (change.endpoint->silent)
-    return fmt::format("{}: stays published as the last endpoint, although {} is down", change.id,
-                       change.host);
+    return fmt::format("{}: stays published as the last endpoint, although {}", change.id,
+                       lossText(snapshot, change.host));
+  if (change.because == ops::Sight::kHostDown && !snapshot.lost.contains(change.host))
+    return fmt::format("{}: published as unhealthy, because {}", change.id,
+                       lossText(snapshot, change.host));
   return fmt::format("{}: published as {}, because {} {}", change.id,
                      endpointStateName(change.endpoint->state), reasonText(change.because),
                      change.host);
@@ -119,6 +127,7 @@ ops::Snapshot Repairs::snapshotOf(const ServiceName& name, const ServiceView& se
     if (const auto owner = context_.model.service(ServiceName(service.desired.data_of)))
       ops::addOwnerOfData(owner->desired, snapshot);
   snapshot.lost = hosts_.losses().hosts;
+  snapshot.witnessed = witnesses_.findingsOf(name);
   const std::lock_guard lock(mutex_);
   snapshot.lapses = lapses_[name].observe(snapshot, context_.runtime.now());
   return snapshot;
@@ -163,9 +172,9 @@ Result<Repairs::Again> Repairs::publishHealth(const ServiceName& name, const Ser
   context_.pusher.offer(name, written);
   std::vector<std::string> lost;
   for (const Drift& change : done.repaired) {
-    context_.log(healthText(change));
+    context_.log(healthText(snapshot, change));
     if (change.because == ops::Sight::kHostDown)
-      lost.push_back(fmt::format("{} withdrawn: {} is down", change.id, change.host));
+      lost.push_back(fmt::format("{} withdrawn: {}", change.id, lossText(snapshot, change.host)));
   }
   reconfigureDependants(name, lost.empty() ? kDependantsAfter : Millis(0));
   if (!lost.empty())
@@ -286,7 +295,8 @@ Repairs::Again Repairs::failOver(const std::shared_ptr<Term>& term, const ops::S
   });
   Differences due = ops::dueRepairs(found, policy.scope);
   std::erase_if(due, [&](const auto& one) {
-    return one.kind == Wrong::kGivenUp && attempts.tried.contains(one.id);
+    if (one.kind == Wrong::kGivenUp) return attempts.tried.contains(one.id);
+    return !snapshot.lost.contains(one.host) && hosts_.unheard().is_braked;
   });
   const Millis wait = attempts.failover.waitFor(due, context_.runtime.now());
   const Again later = nextDue(found, {Wrong::kLost});
@@ -311,7 +321,10 @@ Repairs::Again Repairs::failOver(const std::shared_ptr<Term>& term, const ops::S
                                       Wrong::kNotStarted, Wrong::kInterrupted})
                                  .kinds);
   policy.hosts = is_plain && only_losses ? std::vector<HostName>() : hostsOf(snapshot);
-  policy.complete = [this](ops::Snapshot& again) { again.lost = hosts_.losses().hosts; };
+  policy.complete = [this](ops::Snapshot& again) {
+    again.lost = hosts_.losses().hosts;
+    if (!hosts_.unheard().is_braked) again.witnessed = witnesses_.findingsOf(again.service);
+  };
   policy.failover = failoverSetting(snapshot.service, attempts);
   const Result<ops::Reconciled> done = ops::lockAndReconcile(*operation, snapshot.service, policy);
   reservations_.release(snapshot.service);
@@ -402,8 +415,12 @@ void Repairs::report(const InstanceId& first, const Result<ops::Reconciled>& don
           fmt::format("failed over to {}, because it kept failing on {}", move.to, move.from),
           /*is_alert=*/true);
     else
-      context_.announce("failover", move.to, move.id,
-                        fmt::format("failed over to {}, because {} is down", move.to, move.from));
+      context_.announce(
+          "failover", move.to, move.id,
+          outcome.unanswered.contains(move.id)
+              ? fmt::format("failed over to {}, because it answered no witness on {}", move.to,
+                            move.from)
+              : fmt::format("failed over to {}, because {} is down", move.to, move.from));
   for (const ops::InstanceFailure& failure : outcome.failures) {
     complain(failure.host, failure.id, fmt::format("on {}: {}", failure.host, failure.problem));
     // An untried host is worth a try at once.

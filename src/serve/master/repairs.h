@@ -13,6 +13,7 @@
 #include "serve/master/deployed_manifests.h"
 #include "serve/master/host_monitor.h"
 #include "serve/master/instance_reports.h"
+#include "serve/master/instance_witnesses.h"
 #include "serve/master/obstacle_record.h"
 #include "serve/master/reservations.h"
 #include "serve/master/staging_survey.h"
@@ -25,10 +26,11 @@ class Repairs {
   using Again = std::optional<Millis>;  // when to come back
 
   Repairs(const MasterContext& context, HostMonitor& hosts, InstanceReports& reports,
-          ObstacleRecord& obstacles)
+          InstanceWitnesses& witnesses, ObstacleRecord& obstacles)
       : context_(context),
         hosts_(hosts),
         reports_(reports),
+        witnesses_(witnesses),
         obstacles_(obstacles),
         manifests_(context) {}
 
@@ -99,6 +101,7 @@ class Repairs {
   const MasterContext& context_;
   HostMonitor& hosts_;
   InstanceReports& reports_;
+  InstanceWitnesses& witnesses_;
   ObstacleRecord& obstacles_;
   DeployedManifests manifests_;
   StagingSurvey staging_{context_};  // only the survey's job uses it

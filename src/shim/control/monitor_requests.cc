@@ -3,11 +3,14 @@
 #include <algorithm>
 #include <deque>
 
+#include "protocol/endpoint_probe.h"
 #include "shim/discovery/view_text.h"
 #include "shim/host.h"
 #include "shim/monitor/instance_tracker.h"
 #include "shim/monitor/witness.h"
 #include "shim/os/proc.h"
+#include "shim/os/socket_address.h"
+#include "shim/supervise/probe.h"
 #include "shim/supervise/supervisor.h"
 
 namespace cctl::shim {
@@ -28,6 +31,49 @@ KeptRequest onWitness(const Parts& parts, const protocol::WitnessRequest& reques
                       const Responder& responder) {
   auto call = std::make_shared<WitnessCall>(parts.host.loop, responder);
   if (auto begun = call->witness.begin(request); !begun) return reject(responder, begun.error());
+  return call;
+}
+
+struct EndpointProbeCall final : Request {
+  bool has_connected = false;
+  std::unique_ptr<ProbeAttempt> attempt;
+
+  protocol::EndpointResult resultOf(Verdict verdict) const {
+    using protocol::EndpointResult;
+    if (verdict == Verdict::kGood) return EndpointResult::kPassed;
+    if (!has_connected) return EndpointResult::kNoConnection;
+    return verdict == Verdict::kBad ? EndpointResult::kFailed : EndpointResult::kNoAnswer;
+  }
+};
+
+KeptRequest onEndpointProbe(const Parts& parts, const protocol::EndpointProbeRequest& request,
+                            const Responder& responder) {
+  using protocol::EndpointCheck;
+  using protocol::ProbeKind;
+  if (const auto address = socketAddress(request.address, request.port); !address)
+    return reject(responder, address.error());
+  auto call = std::make_shared<EndpointProbeCall>();
+  ProbeTarget target;
+  target.probe.kind = request.check == EndpointCheck::kHttp   ? ProbeKind::kHttp
+                      : request.check == EndpointCheck::kGrpc ? ProbeKind::kGrpc
+                                                              : ProbeKind::kTcp;
+  target.probe.path = request.path;
+  target.probe.host = request.host;
+  target.probe.statuses = request.statuses;
+  target.port = request.port;
+  target.addresses = {request.address};
+  target.attempt_timeout = std::clamp(request.timeout, Millis(1), Millis(60'000));
+  target.excuses_silence = true;
+  // The attempt asks this as soon as it is connected.
+  target.taker = [&state = *call](const std::string&, int) {
+    state.has_connected = true;
+    return Taker::kService;
+  };
+  call->attempt = ProbeAttempt::begin(
+      parts.host.loop, target, [&state = *call, responder](Verdict verdict, const std::string&) {
+        responder.reply(
+            protocol::encodeReply(protocol::EndpointProbeReply{state.resultOf(verdict)}));
+      });
   return call;
 }
 
@@ -208,6 +254,7 @@ MonitorRequests::MonitorRequests(Router& router, const Parts& parts, Names& name
         return KeptRequest(stream);
       });
   router.add(parts, onWitness);
+  router.add(parts, onEndpointProbe);
   router.add<protocol::UsageRequest>(
       [this](const protocol::UsageRequest& request, const Responder& responder) {
         sampler_.whenCurrent([this, request, responder] {

@@ -10,6 +10,7 @@
 #include "protocol/address_choice.h"
 #include "protocol/client_traces.h"
 #include "protocol/data_copy.h"
+#include "protocol/endpoint_probe.h"
 #include "protocol/features.h"
 #include "protocol/layer_files.h"
 #include "protocol/listeners.h"
@@ -184,7 +185,7 @@ Kept Ops::hello(const HelloRequest& request, const Responder& responder) {
                          kJobRunFeature,     kIngressFeature,      kStorageFeature,
                          kRecordsFeature,    kLayerFilesFeature,   kListenersFeature,
                          kVisitFeature,      kClientTracesFeature, kCrashReportsFeature,
-                         kLogFilesFeature,   kRecheckFeature});
+                         kLogFilesFeature,   kRecheckFeature,      kEndpointProbeFeature});
   if (hasChosenIpv4(host_.root)) reply.features.emplace_back(kChoseIpv4Feature);
   reply.watched = monitor_.isWatched();
   reply.pid = ::getpid();

@@ -3,7 +3,7 @@ add_executable(cluster_sim advice.cc checkout.cc cluster.cc command_line.cc cont
                            fibers.cc installed_bundle.cc main.cc master_link.cc mutants.cc oracle.cc regressions.cc
                            requests.cc schedule.cc sending_checks.cc sim_master.cc team_checks.cc twin_runs.cc
                            change_list.cc decision_checks.cc old_world.cc remedy_table.cc first_remedy.cc
-                           migration_checks.cc health_rules.cc receivers.cc)
+                           migration_checks.cc health_rules.cc receivers.cc hung_rules.cc)
 target_link_libraries(cluster_sim PRIVATE layer_cli ops_world)
 clusterctl_tune(cluster_sim 1 UPPER)
 clusterctl_unity(cluster_sim)
@@ -14,6 +14,8 @@ add_test(NAME cluster_replica_set COMMAND cluster_sim replica-set run --seed 501
 add_test(NAME cluster_health COMMAND cluster_sim health run --seed 601 --schedules $<IF:$<CONFIG:Release>,30,2>)
 add_test(NAME cluster_incidents COMMAND cluster_sim incidents run --seed 701 --schedules $<IF:$<CONFIG:Release>,30,2>)
 add_test(NAME cluster_paging COMMAND cluster_sim paging run --seed 801 --schedules $<IF:$<CONFIG:Release>,30,2>)
+add_test(NAME cluster_hung COMMAND cluster_sim hung run --seed 901 --schedules $<IF:$<CONFIG:Release>,12,2>)
+add_test(NAME cluster_hung_rules COMMAND cluster_sim hung rules)
 add_test(NAME cluster_health_rules COMMAND cluster_sim health-rules)
 string(REPEAT "$ restart db$<SEMICOLON> wait 9000$<SEMICOLON> " 20 LONG_HISTORY)
 string(JOIN "$<SEMICOLON> wait 30000$<SEMICOLON> " UNDONE_MIGRATION
@@ -24,4 +26,4 @@ add_test(NAME cluster_remedies COMMAND cluster_sim backups remedies)
 add_test(NAME cluster_mutants COMMAND cluster_sim mutants)
 set_tests_properties(cluster_schedules cluster_images cluster_backups cluster_regressions cluster_mutants cluster_remedies
                      cluster_replica_set cluster_undone_migration cluster_health cluster_health_rules cluster_incidents
-                     cluster_paging PROPERTIES LABELS unit TIMEOUT 900)
+                     cluster_paging cluster_hung cluster_hung_rules PROPERTIES LABELS unit TIMEOUT 900)

@@ -2,6 +2,7 @@
 
 #include <cstdlib>
 
+#include "protocol/endpoint_probe.h"
 #include "protocol/runs.h"
 #include "sim/ops/election.h"
 #include "sim/ops/fake_release.h"
@@ -52,6 +53,11 @@ World makeBasicWorld() {
   if (releasesAreImages()) {
     world.editFile("services/job.yaml", "30 2 * * *", "@deploy");
     for (auto& [name, host] : world.hosts) host.features.emplace_back(protocol::kRunFeature);
+  }
+  if (hostsMayHang()) {
+    world.editFile("services/web.yaml", "{tcp: main}", "{http: \"main:/\"}");
+    for (auto& [name, host] : world.hosts)
+      host.features.emplace_back(protocol::kEndpointProbeFeature);
   }
   if (webHasHealthRules()) {
     world.editFile("services/web.yaml", "{tcp: main}", "{tcp: main, interval: 1s}");
@@ -118,6 +124,11 @@ bool& databaseHasBackups() {
 bool& clusterHasReplicaSet() {
   static bool has_replica_set = false;
   return has_replica_set;
+}
+
+bool& hostsMayHang() {
+  static bool may = false;
+  return may;
 }
 
 bool& webHasHealthRules() {

@@ -36,6 +36,8 @@ bool& databaseHasBackups();
 bool& clusterHasReplicaSet();
 // Whether `web` repeats its readiness check, restarts for its memory, and has no `observe`.
 bool& webHasHealthRules();
+// Whether witnesses try the instances of unheard hosts, and random schedules have such hosts.
+bool& hostsMayHang();
 // Whether the operators also scale `web`, drain its instances and interrupt its rollouts.
 bool& schedulesHaveIncidents();
 

@@ -21,7 +21,20 @@ Cut Cluster::cut(const std::string& master, const FakeHost& host) const {
 }
 
 bool Cluster::talks(const std::string& master, const FakeHost& host) const {
-  return host.reachable() && host.shim_runs && cut(master, host) == Cut::kNone;
+  return host.reachable() && host.shim_runs && cut(master, host) == Cut::kNone &&
+         !locked_out.contains(host.name);
+}
+
+bool Cluster::servesClients(const Endpoint& endpoint) const {
+  const FakeHost& host = world.hosts.at(endpoint.host.str());
+  const FakeGeneration* process = world.answering(endpoint);
+  return host.powered && !host.cut && !stalled.contains(host.name) && process != nullptr &&
+         process->unready_pid != process->pid;
+}
+
+bool Cluster::wasHarmedLately(const std::string& host) const {
+  const auto last = harmed.find(host);
+  return last != harmed.end() && world.now - last->second < Millis(15'000);
 }
 
 bool Cluster::hasQuorum(const std::string& master) const {

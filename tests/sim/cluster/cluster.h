@@ -52,6 +52,9 @@ struct Cluster {
   Cut cut(const std::string& master, const FakeHost& host) const;
   // Whether the master and the host's shim can talk.
   bool talks(const std::string& master, const FakeHost& host) const;
+  // Whether a client on its own host would get an answer.
+  bool servesClients(const Endpoint& endpoint) const;
+  bool wasHarmedLately(const std::string& host) const;
   bool hasQuorum(const std::string& master) const;
   void log(const std::string& line);
   void report(const std::string& who, const Violations& found);
@@ -74,6 +77,10 @@ struct Cluster {
   std::map<std::pair<std::string, std::string>, Cut> cuts;  // by master and host
   std::set<std::string> shutting_down;                      // their sshd refuses connections
   std::set<std::string> booted_without_shim;
+  std::set<std::string> stalled;         // their programs accept connections, and answer nothing
+  std::set<std::string> locked_out;      // hosts that refuse the masters' logins
+  std::set<std::string> firewalled;      // services whose ports refuse other hosts
+  std::map<std::string, Millis> harmed;  // by host: when an endpoint there last failed to serve
   // By host and service: what the programs do that start there from now on.
   std::map<std::pair<std::string, std::string>, Behavior> broken;
   std::map<std::string, int> master_requests;  // how many hosts have answered, by "op"

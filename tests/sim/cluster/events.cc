@@ -72,9 +72,16 @@ void Stage::supervise() {
   for (auto& [name, host] : cluster_.world.hosts)
     if (host.powered) host.supervise(cluster_.world.wall(), cluster_.world.programs);
   if (clusterHasReplicaSet()) electPrimaries(cluster_.world);
+  if (hostsMayHang()) noteHarm();
   checkData();
   checkRoute();
   cluster_.fibers.at(cluster_.world.now + kSuperviseEvery, nullptr, [this] { supervise(); });
+}
+
+void Stage::noteHarm() {
+  for (const char* service : {"web", "api"})
+    for (const Endpoint& one : cluster_.world.endpoints(service))
+      if (!cluster_.servesClients(one)) cluster_.harmed[one.host.str()] = cluster_.world.now;
 }
 
 void Stage::supplyMasters() {
@@ -131,6 +138,8 @@ void Stage::play(const std::string& event) {
   else if (verb == "rewind-service")  // a restored backup, before `registry recover`
     for (const char* prefix : {"desired/", "endpoints/"})
       cluster_.world.registers[prefix + words.at(1)] = backup_.at(prefix + words.at(1));
+  else if (verb == "firewall")
+    cluster_.firewalled.insert(words.at(1));
   else if (verb == "switchover")
     switchOver(cluster_.world);
   else if (verb == "kill-waiter")
@@ -148,7 +157,10 @@ bool Stage::playOnHost(const Words& words) {
   const std::string& verb = words[0];
   World& world = cluster_.world;
   FakeHost& host = world.hosts.at(words[1]);
-  host.was_cut_off |= verb.starts_with("cut") || verb == "freeze";
+  host.was_cut_off |=
+      verb.starts_with("cut") || verb == "freeze" || verb == "stall" || verb == "lock-out";
+  if (verb == "power-off" || verb == "shutdown" || verb == "heal")
+    cluster_.stalled.erase(host.name);
   if (verb == "power-off") {
     host.powerOff();
   } else if (verb == "wipe") {
@@ -181,6 +193,12 @@ bool Stage::playOnHost(const Words& words) {
     host.disk_full = true;
   } else if (verb == "freeze") {
     host.frozen = host.shim_runs;
+  } else if (verb == "stall") {
+    host.frozen = host.shim_runs;
+    if (host.frozen && host.powered) cluster_.stalled.insert(host.name);
+  } else if (verb == "lock-out") {
+    cluster_.locked_out.insert(host.name);
+    ++host.connections;
   } else if (verb == "kill-shim") {
     ++host.connections;
   } else if (verb == "crash" || verb == "break" || verb == "hang") {
@@ -197,6 +215,7 @@ bool Stage::playOnHost(const Words& words) {
     for (auto& [ref, instance] : host.instances)
       for (auto& [number, generation] : instance.generations) generation.unready_pid = 0;
     host.cut = host.disk_full = host.frozen = false;
+    cluster_.locked_out.erase(host.name);
     std::erase_if(cluster_.cuts, [&](const auto& one) { return one.first.second == host.name; });
     std::erase_if(cluster_.broken, [&](const auto& one) { return one.first.first == host.name; });
   } else {

@@ -4,6 +4,7 @@
 //   cut HOST | cut HOST MASTER | cut-replies HOST MASTER | fill HOST | freeze HOST | heal HOST
 //   crash HOST SERVICE | break HOST SERVICE | hang HOST SERVICE | kill-shim HOST | wipe HOST
 //   unready HOST SERVICE | leak HOST SERVICE
+//   stall HOST (its shim and its programs hang) | lock-out HOST | firewall SERVICE
 //   freeze MASTER | heal MASTER | restart-master MASTER | switchover
 //   back-up-registry | restore-registry | kill-command | interrupt-command | kill-waiter
 //   edit secret|variable|setting|more|fewer|route|process|alerts
@@ -66,6 +67,7 @@ class Stage {
   bool playOnHost(const Words& words);
   bool playOnMaster(const Words& words);
   void startCommand(CommandLine line);
+  void noteHarm();
   void supplyMasters();
   void checkRoute();
   void restoreRegistry();

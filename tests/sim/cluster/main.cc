@@ -11,6 +11,8 @@
 //   cluster_sim health ...      `run` or `play`, with lapses, leaks and `undrain --back`
 //   cluster_sim incidents ...   the same, with `scale`, drained instances and `--interrupt`
 //   cluster_sim paging ...      the same, with receivers of alerts that fail
+//   cluster_sim hung ...        the same, with hosts that hang, lock-outs and firewalls
+//   cluster_sim hung rules      the fixed schedules of hung_rules.cc
 //   cluster_sim health-rules    the fixed schedules of health_rules.cc
 //   cluster_sim backups remedies   the table of remedy_table.cc
 #include <fmt/format.h>
@@ -22,6 +24,7 @@
 
 #include "sim/cluster/checkout.h"
 #include "sim/cluster/health_rules.h"
+#include "sim/cluster/hung_rules.h"
 #include "sim/cluster/mutants.h"
 #include "sim/cluster/regressions.h"
 #include "sim/cluster/remedy_table.h"
@@ -50,6 +53,7 @@ int runSchedules(const Options& options) {
                                : databaseHasBackups()     ? "backups "
                                : webHasHealthRules()      ? "health "
                                : schedulesHaveIncidents() ? "incidents "
+                               : hostsMayHang()           ? "hung "
                                                           : "",
                                fmt::join(shrink(schedule, found.front()), "; "));
     std::cout << std::flush;
@@ -77,12 +81,14 @@ int simulateCluster(std::vector<std::string> words) {
   webHasHealthRules() = !words.empty() && words.front() == "health";
   schedulesHaveIncidents() = !words.empty() && words.front() == "incidents";
   schedulesHaveReceivers() = !words.empty() && words.front() == "paging";
-  if (webHasHealthRules() || schedulesHaveIncidents() || schedulesHaveReceivers())
+  hostsMayHang() = !words.empty() && words.front() == "hung";
+  if (webHasHealthRules() || schedulesHaveIncidents() || schedulesHaveReceivers() || hostsMayHang())
     words.erase(words.begin());
   const std::string mode = words.empty() ? "" : words.front();
   if (mode == "play" && words.size() == 2) return playEvents(words[1]);
   if (mode == "remedies") return runRemedyTable() == 0 ? 0 : 1;
   if (mode == "health-rules") return checkHealthRules() == 0 ? 0 : 1;
+  if (mode == "rules" && hostsMayHang()) return checkHungRules() == 0 ? 0 : 1;
   if (mode == "mutants") return catchRepairMutants() == 0 ? 0 : 1;
   if (mode == "regressions") return runRegressions() + catchCommandMutants() == 0 ? 0 : 1;
   Options options = {

@@ -2,6 +2,7 @@
 
 #include <nlohmann/json.hpp>
 
+#include "protocol/endpoint_probe.h"
 #include "protocol/watch.h"
 #include "sim/ops/fake_connection.h"
 #include "sim/ops/process.h"
@@ -123,6 +124,33 @@ class MasterLink final : public ssh::Stream {
           });
   }
 
+  protocol::EndpointResult tryEndpoint(const protocol::EndpointProbeRequest& request) const {
+    using protocol::EndpointResult;
+    const World& world = cluster_.world;
+    for (const auto& [name, host] : world.hosts) {
+      if (host.address != request.address || !host.powered || host.cut) continue;
+      for (const auto& [ref, instance] : host.instances) {
+        const FakeGeneration* process = host.listening(ref, {{"main", request.port}});
+        if (process == nullptr || (cluster_.firewalled.contains(ref.service) && &host != &host_))
+          continue;
+        if (request.check == protocol::EndpointCheck::kTcp) return EndpointResult::kPassed;
+        if (cluster_.stalled.contains(name)) return EndpointResult::kNoAnswer;
+        return process->unready_pid == process->pid ? EndpointResult::kFailed
+                                                    : EndpointResult::kPassed;
+      }
+    }
+    return EndpointResult::kNoConnection;
+  }
+
+  void probe(uint32_t id, const protocol::EndpointProbeRequest& request) {
+    ++cluster_.master_requests[opOf<protocol::EndpointProbeRequest>()];
+    const protocol::EndpointProbeReply seen{tryEndpoint(request)};
+    later(seen.result == protocol::EndpointResult::kNoAnswer ? request.timeout : kLinkLatency,
+          [this, id, seen] {
+            if (answers()) reply(id, {{}, protocol::encodeReply(seen), true, {}});
+          });
+  }
+
   // TCP delivers the request and its reply once the link works again.
   void serveUnawaited(const protocol::Frame& frame) {
     if (!answers()) return later(kLinkPoll * 4, [this, frame] { serveUnawaited(frame); });
@@ -132,6 +160,8 @@ class MasterLink final : public ssh::Stream {
     if (cluster_.mutant.drops_pushes && op.starts_with("names-")) return;
     if (op == opOf<protocol::WitnessRequest>())
       return witness(frame.id, protocol::decode<protocol::WitnessRequest>(request).value());
+    if (op == opOf<protocol::EndpointProbeRequest>())
+      return probe(frame.id, protocol::decode<protocol::EndpointProbeRequest>(request).value());
     if (op == opOf<protocol::AnswerRequest>()) {
       const auto sent = protocol::decode<protocol::AnswerRequest>(request).value();
       host_.leader_answers.emplace(sent.id, sent.answer);
@@ -150,12 +180,26 @@ class MasterLink final : public ssh::Stream {
     reportChanges();
   }
 
+  // For an instance that this master starts here. A host that was down, and an instance that was
+  // faulty a moment ago, may have recovered since the master's decision.
+  void checkReplacement(const std::string& service, int index) {
+    for (const Endpoint& old : cluster_.world.endpoints(service))
+      if (const std::string& host = old.host.str();
+          old.instance.index == index && host != host_.name && cluster_.servesClients(old) &&
+          cluster_.world.desired(service).placement[index] == host &&
+          cluster_.world.read("down/" + host).value.isNull() && !cluster_.wasHarmedLately(host) &&
+          !cluster_.talks(master_, cluster_.world.hosts.at(host)))
+        cluster_.reportOnce("replaced", fmt::format("{} serves on {}", old.instance, host));
+  }
+
   Answer handle(const Json& request) {
     const std::string op = request.value("op", "");
     ++cluster_.master_requests[op];
     Answer answer = host_.handle(request, cluster_.world.wall(), cluster_.world.programs);
     if (!changesInstances(op) || !answer.accepted) return answer;
     const Json& about = request.contains("spec") ? request["spec"] : request["instance"];
+    if (op == opOf<protocol::StartRequest>() && hostsMayHang())
+      checkReplacement(about.value("service", ""), about.value("index", 0));
     cluster_.log(fmt::format("{}: {} {}/{} on {}", master_, op, about.value("service", ""),
                              about.value("index", 0), host_.name));
     if (request["caller"].value("token", uint64_t{0}) == 0 &&
@@ -226,6 +270,8 @@ class FakeDialer final : public serve::Dialer {
     cluster_.fibers.wait(is_silent() || host.frozen ? kDialTimeout : kLinkPoll);
     if (is_silent()) return failure("no answer", Cause::kUnspecified);
     if (cluster_.shutting_down.contains(host.name)) return failure("refused", Cause::kSshRefused);
+    if (cluster_.locked_out.contains(host.name))
+      return failure("the login was refused", Cause::kSshLoginFailed);
     if (host.frozen) return failure("the shim does not answer", Cause::kShimUnusable);
     if (!host.shim_runs)
       return failure("the shim does not run", cluster_.booted_without_shim.contains(host.name)

@@ -258,6 +258,16 @@ class ServiceCheck {
         found_.push_back(fmt::format("unstaged: {} could not take over {}", name, service_));
   }
 
+  // Only `web` has an HTTP check. The leader reads that from the deployed spec.
+  bool hangsVisibly(const std::string& host) const {
+    const Cluster& cluster = see_.cluster;
+    return service_ == "web" && !see_.leader.empty() && cluster.stalled.contains(host) &&
+           !cluster.firewalled.contains(service_) && hasSpec() &&
+           std::ranges::any_of(endpoints_, [&](const Endpoint& one) {
+             return one.host.str() == host && world_.answering(one) != nullptr;
+           });
+  }
+
   void checkEndpoint(const Endpoint& endpoint) {
     const std::string host = endpoint.host.str();
     const int index = endpoint.instance.index;
@@ -268,6 +278,8 @@ class ServiceCheck {
       differs(
           see_.cluster.booted_without_shim.contains(host) ? "booted-without-shim" : "lost-endpoint",
           index, host, "published although its host is lost", true);
+    if (hangsVisibly(host) && countReady() > 1)
+      differs("lost-endpoint", index, host, "published although it hangs", true);
     if (see_.isUsable(host) && world_.answering(endpoint) == nullptr)
       differs("dead-endpoint", index, host, "published, but it does not answer", true);
     if (see_.isUsable(host) && desired_.held.contains(index))

@@ -150,6 +150,17 @@ constexpr Pattern kPagingPatterns[] = {
     {1, "power-off {b}; wait 35000"},
 };
 
+constexpr Pattern kHangPatterns[] = {
+    {1, "stall {h}"},
+    {1, "stall {b}; wait 20000"},
+    {1, "stall {b}; wait 8000; heal {b}; freeze {b}"},
+    {1, "freeze {b}; wait 20000"},
+    {1, "lock-out {h}"},
+    {1, "lock-out {b}; break {b} web; wait 15000"},
+    {1, "lock-out host3; lock-out host4; lock-out host5; wait 20000; heal host3"},
+    {1, "firewall web; freeze {b}; wait 20000"},
+};
+
 class Dice {
  public:
   explicit Dice(uint64_t seed) : random_(seed) {}
@@ -180,6 +191,8 @@ class Dice {
       pattern = &kIncidentPatterns[below(std::size(kIncidentPatterns))];
     else if (schedulesHaveReceivers() && below(4) == 0)
       pattern = &kPagingPatterns[below(std::size(kPagingPatterns))];
+    else if (hostsMayHang() && below(4) == 0)
+      pattern = &kHangPatterns[below(std::size(kHangPatterns))];
     else if (databaseHasBackups() && !clusterHasReplicaSet() && below(4) == 0)
       pattern = &kRestorePatterns[below(std::size(kRestorePatterns))];
     const char* host = oneOf({"host1", "host2", "host3", "host4", "host4", "host5", "host5"});
