@@ -1,5 +1,6 @@
 #include "http/server.h"
 
+#include <fcntl.h>
 #include <netdb.h>
 #include <netinet/in.h>
 #include <poll.h>
@@ -50,6 +51,13 @@ Result<Fd> listenOn(const std::string& address, uint16_t port) {
       ::bind(socket.get(), found->ai_addr, found->ai_addrlen) != 0 ||
       ::listen(socket.get(), SOMAXCONN) != 0)
     return failErrno(errno, where);
+  return socket;
+}
+
+Result<Fd> copyOfListener(int listener) {
+  Fd socket(::fcntl(listener, F_DUPFD_CLOEXEC, 0));
+  if (!socket || ::fcntl(socket.get(), F_SETFL, O_NONBLOCK) != 0)
+    return failErrno(errno, "cannot use the passed socket");
   return socket;
 }
 
@@ -167,7 +175,8 @@ class Server::Connection {
     try {
       const Response response = answer(*request);
       // The unread rest of a body must not be taken for the next request.
-      const bool keep_alive = is_current && parser->isDone() && parser->keepsAlive();
+      const bool keep_alive =
+          server_.options_.keeps_alive && is_current && parser->isDone() && parser->keepsAlive();
       stays_open = respond(response, {keep_alive, is_current, head_only}) && keep_alive;
     } catch (const std::exception& error) {
       // A failing handler must not end the process.
@@ -268,19 +277,28 @@ Result<std::unique_ptr<Server>> Server::start(ServerOptions options, Handler han
   if (!settings.tls.certificate.empty()) {
     CCTL_TRY(server->tls_, serverTlsContext(settings.tls));
   }
-  CCTL_TRY(server->listener_, listenOn(settings.address, settings.port));
+  CCTL_TRY(server->listener_, settings.listener >= 0 ? copyOfListener(settings.listener)
+                                                     : listenOn(settings.address, settings.port));
   SocketName name;
   server->events_.reset(::epoll_create1(EPOLL_CLOEXEC));
   if (!server->events_ || ::getsockname(server->listener_.get(), name.get(), &name.size) != 0)
     return failErrno(errno, "cannot start the HTTP server");
   server->port_ = name.numbers().second;
   watchDescriptor(server->events_, server->listener_.get(), EPOLLIN);
-  watchDescriptor(server->events_, server->stopping_.fd(), EPOLLIN);
+  watchDescriptor(server->events_, server->closing_.fd(), EPOLLIN);
   server->acceptor_ = std::thread(&Server::acceptConnections, server.get());
   return server;
 }
 
+void Server::finish(Deadline deadline) {
+  closing_.cancel();
+  if (acceptor_.joinable()) acceptor_.join();
+  for (const auto& [fd, connection] : connections_)
+    while (!connection->hasEnded() && !deadline.passed()) ::poll(nullptr, 0, 2);
+}
+
 Server::~Server() {
+  closing_.cancel();
   stopping_.cancel();
   if (acceptor_.joinable()) acceptor_.join();
   listener_.reset();
@@ -289,7 +307,7 @@ Server::~Server() {
 }
 
 void Server::acceptConnections() {
-  while (!stopping_.cancelled()) {
+  while (!closing_.cancelled()) {
     std::erase_if(connections_, [](const auto& one) { return one.second->hasEnded(); });
     epoll_event event{};
     const int timeout = connections_.empty() ? -1 : kReapEveryMs;

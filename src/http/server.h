@@ -36,6 +36,9 @@ struct ServerOptions {
   std::function<Response(int status, const std::string& reason)> refusal{};
   // The handler of such a request is called after the header, and must limit the body itself.
   StreamsBody streams_body{};
+  int listener =
+      -1;  // a listening socket to use in place of `address` and `port`; it is duplicated
+  bool keeps_alive = true;  // false: every response ends its connection
 };
 
 // `gone` is set when the connection is lost or the server stops. A client that closes it in order
@@ -53,6 +56,8 @@ class Server {
   Server& operator=(const Server&) = delete;
 
   uint16_t port() const { return port_; }
+  // Accepts no further connection, and waits for the open ones to end.
+  void finish(Deadline deadline);
 
  private:
   class Connection;
@@ -65,9 +70,10 @@ class Server {
   const Handler handler_;
   TlsContext tls_;
   Fd listener_;
-  Fd events_;  // an epoll set of the listener, `stopping_` and the connections
+  Fd events_;  // an epoll set of the listener, `closing_` and the connections
   uint16_t port_ = 0;
-  CancelToken stopping_;
+  CancelToken closing_;                                     // ends `acceptor_`
+  CancelToken stopping_;                                    // interrupts the connections
   std::map<int, std::unique_ptr<Connection>> connections_;  // by descriptor; only for `acceptor_`
   std::thread acceptor_;
 };

@@ -1,6 +1,6 @@
 include(${PROJECT_SOURCE_DIR}/cmake/web.cmake)
 clusterctl_layer(serve OPTIMIZE 1 DEPS base model protocol registry transport release http ops LINK web_assets
-                 UNITS "alerts api core" "decide install master sessions")
+                 UNITS "alerts api consul core" "decide install master sessions")
 
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS api/openapi.yaml)
 file(READ api/openapi.yaml OPENAPI_TEXT)

@@ -18,6 +18,7 @@
 #include "base/text.h"
 #include "base/version.h"
 #include "model/core/host_paths.h"
+#include "shim/control/naming_sources.h"
 #include "shim/install/identity.h"
 #include "shim/install/root_lock.h"
 #include "shim/os/default_user.h"
@@ -121,6 +122,7 @@ Daemon::Daemon(std::string root, Identity identity, Inherited inherited, std::st
   host_.names_revision = [this] { return names_.highestRevision(); };
   host_.watchers_of = [this](const std::string& service) { return naming_.watchersOf(service); };
   host_.lookups_of = [this](const std::string& service) { return naming_.lookupsOf(service); };
+  connectNamingSources(naming_, ops_.primaries(), supervisor_);
   naming_.recordIn(ops_.records(),
                    [this](int pid) { return clientNameOf(pid, supervisor_.running()); });
 }

@@ -16,6 +16,7 @@
 #include "cli/repository/build_preflight.h"
 #include "cli/repository/built_service.h"
 #include "cli/repository/commit_deploy.h"
+#include "ops/artifacts/own_program.h"
 #include "ops/artifacts/release_source.h"
 #include "ops/commands/rollback.h"
 #include "ops/engine/change.h"
@@ -46,8 +47,10 @@ Result<ops::DeployRequest> deployRequest(Context& context, const DeployOptions& 
   return request;
 }
 
-Result<Version> versionToDeploy(const ServiceName& service, const Manifest& manifest,
-                                const std::string& given) {
+Result<Version> versionToDeploy(const Inventory& inventory, const ServiceName& service,
+                                const Manifest& manifest, const std::string& given) {
+  if (inventory.isConsulAgent(service) && given.empty())
+    return ops::versionOfProgram(ops::kThisProgram);
   if (manifest.has_release && given.empty())
     return fail(Code::kUsage,
                 "VERSION is required; 'clusterctl release list {}' shows the versions", service);
@@ -141,8 +144,8 @@ Result<int> runDeploy(Context& context, DeployOptions options) {
   CCTL_TRY(ops::DeployRequest request, deployRequest(context, options));
   CCTL_TRY(const Inventory* inventory, context.inventory());
   const Manifest& first = inventory->services.at(inventory->processesOf(request.service).front());
-  CCTL_TRY(request.version,
-           versionToDeploy(request.service, first, build ? build->version.str() : options.version));
+  CCTL_TRY(request.version, versionToDeploy(*inventory, request.service, first,
+                                            build ? build->version.str() : options.version));
   if (!context.inMaster()) context.foundAnew();  // a master never initializes the registry
   if (build) CCTL_CHECK(checkHostsBeforeBuild(context, *build, request));
   if (build || options.install_packages)

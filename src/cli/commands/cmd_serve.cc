@@ -15,6 +15,7 @@
 #include "serve/core/inventory_watcher.h"
 #include "serve/core/member_monitor.h"
 #include "serve/core/outage_record.h"
+#include "serve/install/installed_agent.h"
 #include "serve/master/master.h"
 #include "transport/ssh_config.h"
 
@@ -35,6 +36,7 @@ struct ServeOptions {
   bool show_key = false;
   std::string try_bundle;
   std::string test_alerts;
+  std::string agent_config;  // only the manifest of clusterctl-consul passes it
 };
 
 // Options win over `serve` in cluster.yaml.
@@ -161,6 +163,10 @@ Result<int> runServe(Context& context, const ServeOptions& options) {
   if (options.uninstall) return runUninstallMasters(context, options.skip_unreachable);
   if (options.skip_unreachable)
     return fail(Code::kUsage, "--skip-unreachable needs --install or --uninstall");
+  if (!options.agent_config.empty())
+    return serve::runInstalledAgent(options.release_dir, options.agent_config, logMasterLine,
+                                    context.cancel())
+        .map([]() -> int { return kExitOk; });
   return options.release_dir.empty() ? runMaster(context, options)
                                      : runInstalledMaster(context, options);
 }
@@ -185,6 +191,7 @@ Run defineServe(CLI::App& app) {
   app.add_flag("--show-key", options->show_key)->needs(installed);
   app.add_option("--try-bundle", options->try_bundle)->needs(installed);
   app.add_option("--test-alerts", options->test_alerts)->needs(installed);
+  app.add_option("--consul-agent", options->agent_config)->needs(installed);
   return [options](Context& context) { return runServe(context, *options); };
 }
 

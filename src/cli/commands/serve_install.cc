@@ -8,6 +8,7 @@
 #include "cli/exit_codes.h"
 #include "cli/format/report.h"
 #include "model/config/master_service.h"
+#include "ops/artifacts/own_program.h"
 #include "ops/commands/install_masters.h"
 #include "ops/masters/master_binary.h"
 #include "serve/alerts/alert_targets.h"
@@ -17,7 +18,7 @@ namespace {
 
 Result<ops::MastersRequest> mastersRequest(const Context& context, bool skip_unreachable) {
   CCTL_TRY(const Millis lock_wait, context.lockWait());
-  return ops::MastersRequest{"/proc/self/exe", lock_wait, skip_unreachable, evidenceDirectory()};
+  return ops::MastersRequest{ops::kThisProgram, lock_wait, skip_unreachable, evidenceDirectory()};
 }
 
 Json mastersJson(const ops::MastersOutcome& outcome, int exit_code) {

@@ -4,6 +4,7 @@
 
 #include "base/json.h"
 #include "model/config/inventory.h"
+#include "model/config/json_node.h"
 #include "model/core/host_paths.h"
 
 namespace cctl {
@@ -24,20 +25,6 @@ std::string proxySetting(const Manifest& manifest, const char* variable) {
   const auto found = manifest.vars.find(variable);
   if (manifest.service.str() != kIngressService || found == manifest.vars.end()) return "";
   return found->second.text();
-}
-
-Node nodeAt(const Location& where, const Json& json) {
-  if (json.is_string()) return {where, Node::Scalar{json.get<std::string>(), true}};
-  if (json.is_primitive()) return {where, Node::Scalar{dumpJson(json)}};
-  if (json.is_array()) {
-    std::vector<Node> items;
-    for (const Json& item : json) items.push_back(nodeAt(where, item));
-    return {where, std::move(items)};
-  }
-  Node::Map members;
-  for (const auto& [key, value] : json.items())
-    members.push_back({key, where, nodeAt(where, value)});
-  return {where, std::move(members)};
 }
 
 }  // namespace

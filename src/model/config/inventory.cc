@@ -107,6 +107,8 @@ Result<const Manifest*> Inventory::service(std::string_view name) const {
                 name);
   if (name == kIngressService)
     return fail(Code::kBadInput, "there is no service \"{}\"; add `ingress` to cluster.yaml", name);
+  if (name == kConsulService)
+    return fail(Code::kBadInput, "there is no service \"{}\"; add `consul` to cluster.yaml", name);
   if (is_partial)
     return fail(Code::kBadInput,
                 "cannot look up \"{}\" while a manifest in {} has errors; 'clusterctl validate' "

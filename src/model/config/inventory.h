@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "base/clock.h"
+#include "model/config/consul.h"
 #include "model/config/ingress.h"
 #include "model/config/manifest.h"
 #include "model/config/master_settings.h"
@@ -122,6 +123,7 @@ struct Inventory {
   ServeSettings serve;
   std::optional<RepositorySettings> backups;
   std::optional<IngressSettings> ingress;  // if it is set, `services` has kIngressService
+  std::optional<ConsulSettings> consul;    // and kConsulService for this one
   PortRange ports;
   SignOff sign_off;
   std::vector<Alert> alerts;               // in the order of the file
@@ -145,6 +147,11 @@ struct Inventory {
   // each service that has a route.
   std::set<HostName> hostsWithViews(const ServiceName* of = nullptr) const;
   bool isIngress(const ServiceName& name) const { return ingress && name.str() == kIngressService; }
+  bool isConsulAgent(const ServiceName& name) const {
+    return consul && name.str() == kConsulService;
+  }
+  // Its manifest comes from cluster.yaml, and has no file.
+  bool isGenerated(const ServiceName& name) const { return isIngress(name) || isConsulAgent(name); }
   const Host* findHost(const HostName& name) const;
   const Manifest* findService(const ServiceName& name) const;
   // The same with an error that names the nearest: kBadInput.

@@ -86,11 +86,12 @@ Node sourceWithoutSecrets(const Inventory& inventory, const Manifest& manifest) 
 std::map<std::string, std::string> flattenInventory(const Inventory& inventory) {
   std::map<std::string, std::string> files{{"cluster.yaml", writeYaml(inventory.source)}};
   for (const auto& [name, manifest] : inventory.services)
-    if (inventory.applicationOf(name) == name && !inventory.isIngress(name))
+    if (inventory.applicationOf(name) == name && !inventory.isGenerated(name))
       files[fmt::format("services/{}.yaml", name)] = writeYaml(manifest.source);
   for (const auto& [name, application] : inventory.applications)
     files[fmt::format("services/{}.yaml", name)] = writeYaml(application.source);
-  for (const auto& [name, source] : inventory.templates) files["templates/" + name] = source.text;
+  for (const auto& [name, source] : inventory.templates)
+    if (!inventory.consul || name != kConsulAgentTemplate) files["templates/" + name] = source.text;
   return files;
 }
 

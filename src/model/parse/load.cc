@@ -10,6 +10,7 @@
 #include "model/parse/applications.h"
 #include "model/parse/check.h"
 #include "model/parse/merge.h"
+#include "model/parse/read_consul.h"
 #include "model/parse/read_guests.h"
 #include "model/parse/reader.h"
 #include "model/parse/schema.h"
@@ -259,12 +260,18 @@ class Loader {
     if (cluster_read_ && inventory_.ingress)
       addService(ingressManifest(*inventory_.ingress, inventory_.serve.route,
                                  inventory_.source.find("ingress")->where()));
+    const Node* consul = cluster_read_ && inventory_.consul ? inventory_.source.find("consul") : nullptr;
+    if (consul != nullptr) addService(consulAgentManifest(inventory_, consul->where()));
     for (const Node& node : manifests)
       if (node.find("processes") == nullptr) addService(node);
     for (const Node& node : manifests)
       if (node.find("processes") != nullptr) addApplication(node);
     passUsersToGuests(inventory_);
     services_read_ = problems_.size() == before;
+    if (consul == nullptr) return;
+    inventory_.templates[kConsulAgentTemplate] = {
+        kConsulAgentTemplate, consulAgentConfigText(inventory_), consul->where()};
+    if (services_read_) checkConsulNames(inventory_, warnings_);
   }
 
   std::vector<Node> parseManifests(const Layer& layer) {

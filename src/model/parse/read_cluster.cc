@@ -7,6 +7,7 @@
 #include "model/core/node_set.h"
 #include "model/parse/read_alerts.h"
 #include "model/parse/read_backup.h"
+#include "model/parse/read_consul.h"
 #include "model/parse/read_control_plane.h"
 #include "model/parse/read_ingress.h"
 #include "model/parse/read_secrets.h"
@@ -128,6 +129,8 @@ class ClusterReader {
     if (const Node* views = map_.find("views")) readViews(*views, inventory_, problems_);
     if (const Node* ingress = map_.find("ingress"))
       inventory_.ingress = readIngress(*ingress, inventory_, problems_);
+    if (const Node* consul = map_.find("consul"))
+      inventory_.consul = readConsul(*consul, inventory_, problems_);
     if (const Node* backups = map_.find("backups"))
       inventory_.backups = readRepository(*backups, problems_);
     // The loader has taken these out. Asking for them lets a misspelling get a suggestion.

@@ -2,6 +2,7 @@
 #include <charconv>
 #include <set>
 
+#include "model/core/consul_service.h"
 #include "model/core/signals.h"
 #include "model/parse/check_replica_set.h"
 #include "model/parse/merge.h"
@@ -233,6 +234,7 @@ class ManifestReader {
           readChoice<bool>(*boot, "boot", {{"start", false}, {"wait", true}}, problems_)
               .value_or(false);
     readUpgrade();
+    waitForConsulCaches();
     readOnChange();
     readLogs();
     if (const Node* vars = map_.find("vars")) manifest_.vars = readVars(*vars, "vars", problems_);
@@ -381,7 +383,7 @@ class ManifestReader {
       map.find(key);  // see readContainer()
     if (const Node* local = map.find("local")) {
       port.local = readTruth(*local, what + ".local", problems_).value_or(false);
-      if (port.local && port.socket)
+      if (port.local && port.socket && manifest_.service.str() != kConsulService)
         problems_.add(local->where(),
                       what +
                           ": local cannot be combined with socket, because the shim binds a "
@@ -765,6 +767,23 @@ class ManifestReader {
   }
 
   // After the ports, which decide the default order.
+  // Spring Cloud caches the endpoints from Consul for 35 seconds. A wait helps nobody if the only
+  // instance stops first.
+  void waitForConsulCaches() {
+    constexpr Millis kLongerThanCaches{40'000};
+    const ServiceName agent(kConsulService);
+    const Node* upgrade = map_.find("upgrade");
+    if ((upgrade != nullptr && upgrade->find("min_drain") != nullptr) || manifest_.ports.empty() ||
+        (std::ranges::count(manifest_.depends_on, agent) == 0 &&
+         std::ranges::count(manifest_.links, agent, &ServiceLink::target) == 0))
+      return;
+    const Place& place = manifest_.place;
+    const bool is_alone =
+        place.count ? *place.count == 1 : place.hosts.size() == 1 && place.per_host == 1;
+    if (!is_alone || manifest_.upgrade.order == UpgradeOrder::kStartFirst)
+      manifest_.upgrade.min_drain = std::max(manifest_.upgrade.min_drain, kLongerThanCaches);
+  }
+
   void readUpgrade() {
     Upgrade& value = manifest_.upgrade;
     if (manifest_.allPortsShareable()) value.order = UpgradeOrder::kStartFirst;

@@ -33,7 +33,8 @@ void watchFirstBatch(const Manifest& manifest, const ServiceState& before, bool 
                      Plan& plan) {
   // The built-in services run no program of the user's, and a replica set has rules of its own.
   if (!hasDefaultWatch(manifest) || manifest.isReplicaSet() ||
-      manifest.service.str() == kMasterService || manifest.service.str() == kIngressService)
+      manifest.service.str() == kMasterService || manifest.service.str() == kIngressService ||
+      manifest.service.str() == kConsulService)
     return;
   const auto is_batch = [](const Wave& wave) { return !batchOf(wave).empty(); };
   for (auto wave = plan.waves.begin(); wave != plan.waves.end(); ++wave) {

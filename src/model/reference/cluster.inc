@@ -1201,6 +1201,46 @@ R"json({
     }
    }
   },
+  "consul": {
+   "description": "Runs an agent for Consul's clients on 127.0.0.1:8500, as the service `clusterctl-consul`. It needs no token, master or quorum.",
+   "type": "object",
+   "additionalProperties": false,
+   "properties": {
+    "hosts": {
+     "description": "The hosts that run the agent. Group names are allowed.",
+     "anyOf": [
+      {
+       "type": [
+        "string",
+        "number",
+        "boolean"
+       ]
+      },
+      {
+       "type": "array",
+       "items": {
+        "type": [
+         "string",
+         "number",
+         "boolean"
+        ]
+       }
+      }
+     ]
+    },
+    "names": {
+     "description": "Further names of services in Consul's API, on agents and masters. Each value is `SERVICE`, or `SERVICE:PORT` for another than its main port.",
+     "type": "object",
+     "additionalProperties": {
+      "type": [
+       "string",
+       "number",
+       "boolean"
+      ]
+     }
+    }
+   }
+  },
   "views": {
    "description": "Endpoint lists that the shims maintain for other software. Each entry has exactly one of the keys `nginx`, `haproxy`, `prometheus` and `plain`.",
    "type": "array",

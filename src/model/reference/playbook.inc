@@ -400,6 +400,22 @@ R"json({
           "pattern": "\\{\\{"
          }
         ]
+       },
+       "allow_degraded": {
+        "description": "Passes `--allow-degraded` to the command. Default: `false`.",
+        "anyOf": [
+         {
+          "type": [
+           "boolean",
+           "string"
+          ],
+          "pattern": "^(true|True|TRUE|false|False|FALSE)$"
+         },
+         {
+          "type": "string",
+          "pattern": "\\{\\{"
+         }
+        ]
        }
       }
      },
@@ -521,6 +537,22 @@ R"json({
           "pattern": "\\{\\{"
          }
         ]
+       },
+       "allow_degraded": {
+        "description": "Passes `--allow-degraded` to the command. Default: `false`.",
+        "anyOf": [
+         {
+          "type": [
+           "boolean",
+           "string"
+          ],
+          "pattern": "^(true|True|TRUE|false|False|FALSE)$"
+         },
+         {
+          "type": "string",
+          "pattern": "\\{\\{"
+         }
+        ]
        }
       }
      },
@@ -561,6 +593,22 @@ R"json({
        },
        "skip_unreachable": {
         "description": "Passes `--skip-unreachable` to the command. Default: `false`.",
+        "anyOf": [
+         {
+          "type": [
+           "boolean",
+           "string"
+          ],
+          "pattern": "^(true|True|TRUE|false|False|FALSE)$"
+         },
+         {
+          "type": "string",
+          "pattern": "\\{\\{"
+         }
+        ]
+       },
+       "allow_degraded": {
+        "description": "Passes `--allow-degraded` to the command. Default: `false`.",
         "anyOf": [
          {
           "type": [
@@ -694,6 +742,106 @@ R"json({
        }
       }
      },
+     "scale": {
+      "description": "Changes the number of a service's instances. It needs either `count` or `reset`.",
+      "type": "object",
+      "additionalProperties": false,
+      "required": [
+       "service"
+      ],
+      "properties": {
+       "service": {
+        "description": "The service.",
+        "type": [
+         "string",
+         "number",
+         "boolean"
+        ]
+       },
+       "count": {
+        "description": "The new number of instances.",
+        "anyOf": [
+         {
+          "type": [
+           "integer",
+           "string"
+          ],
+          "minimum": 1,
+          "maximum": 10000,
+          "pattern": "^(0|[1-9][0-9]*)$"
+         },
+         {
+          "type": "string",
+          "pattern": "\\{\\{"
+         }
+        ]
+       },
+       "reset": {
+        "description": "Passes `--reset` or `--without-data` to `scale`. Default: `false`.",
+        "anyOf": [
+         {
+          "type": [
+           "boolean",
+           "string"
+          ],
+          "pattern": "^(true|True|TRUE|false|False|FALSE)$"
+         },
+         {
+          "type": "string",
+          "pattern": "\\{\\{"
+         }
+        ]
+       },
+       "without_data": {
+        "description": "Passes `--reset` or `--without-data` to `scale`. Default: `false`.",
+        "anyOf": [
+         {
+          "type": [
+           "boolean",
+           "string"
+          ],
+          "pattern": "^(true|True|TRUE|false|False|FALSE)$"
+         },
+         {
+          "type": "string",
+          "pattern": "\\{\\{"
+         }
+        ]
+       },
+       "skip_unreachable": {
+        "description": "Passes `--skip-unreachable` to the command. Default: `false`.",
+        "anyOf": [
+         {
+          "type": [
+           "boolean",
+           "string"
+          ],
+          "pattern": "^(true|True|TRUE|false|False|FALSE)$"
+         },
+         {
+          "type": "string",
+          "pattern": "\\{\\{"
+         }
+        ]
+       },
+       "allow_degraded": {
+        "description": "Passes `--allow-degraded` to the command. Default: `false`.",
+        "anyOf": [
+         {
+          "type": [
+           "boolean",
+           "string"
+          ],
+          "pattern": "^(true|True|TRUE|false|False|FALSE)$"
+         },
+         {
+          "type": "string",
+          "pattern": "\\{\\{"
+         }
+        ]
+       }
+      }
+     },
      "migrate": {
       "description": "Moves an instance to another host.",
       "type": "object",
@@ -728,6 +876,22 @@ R"json({
        },
        "skip_unreachable": {
         "description": "Passes `--skip-unreachable` to the command. Default: `false`.",
+        "anyOf": [
+         {
+          "type": [
+           "boolean",
+           "string"
+          ],
+          "pattern": "^(true|True|TRUE|false|False|FALSE)$"
+         },
+         {
+          "type": "string",
+          "pattern": "\\{\\{"
+         }
+        ]
+       },
+       "allow_degraded": {
+        "description": "Passes `--allow-degraded` to the command. Default: `false`.",
         "anyOf": [
          {
           "type": [
@@ -823,6 +987,22 @@ R"json({
           "pattern": "\\{\\{"
          }
         ]
+       },
+       "allow_degraded": {
+        "description": "Passes `--allow-degraded` to the command. Default: `false`.",
+        "anyOf": [
+         {
+          "type": [
+           "boolean",
+           "string"
+          ],
+          "pattern": "^(true|True|TRUE|false|False|FALSE)$"
+         },
+         {
+          "type": "string",
+          "pattern": "\\{\\{"
+         }
+        ]
        }
       }
      },
@@ -860,6 +1040,22 @@ R"json({
        },
        "back": {
         "description": "Passes `--back` to `undrain`. Default: `false`.",
+        "anyOf": [
+         {
+          "type": [
+           "boolean",
+           "string"
+          ],
+          "pattern": "^(true|True|TRUE|false|False|FALSE)$"
+         },
+         {
+          "type": "string",
+          "pattern": "\\{\\{"
+         }
+        ]
+       },
+       "allow_degraded": {
+        "description": "Passes `--allow-degraded` to the command. Default: `false`.",
         "anyOf": [
          {
           "type": [

@@ -12,6 +12,7 @@
 {"cluster", "ingress.proxy_protocol", "0.4.0"},
 {"cluster", "ingress.http2", "0.7.0"},
 {"cluster", "ingress.acme.external_account", "0.4.0"},
+{"cluster", "consul", "0.11.0"},
 {"service", "image", "0.4.0"},
 {"service", "entrypoint", "0.4.0"},
 {"service", "init", "0.4.0"},

@@ -53,7 +53,9 @@ void warnOfLostSignOff(Operation& operation) {
   const auto all = readAllDesired(operation.registers);
   if (!allowed || !all) return;  // the commands that need them report that
   for (const auto& [service, desired] : *all) {
-    if (desired.spec_digest.empty() || inventory.findService(service) == nullptr) continue;
+    if (desired.spec_digest.empty() || inventory.findService(service) == nullptr ||
+        inventory.isConsulAgent(service))
+      continue;
     Placement placement = placementOf(service, desired);
     std::erase_if(placement,
                   [&](const Placed& one) { return !inventory.hosts.contains(one.host); });

@@ -13,6 +13,7 @@
 #include "model/core/image_layout.h"
 #include "model/core/node_set.h"
 #include "ops/artifacts/host_releases.h"
+#include "ops/artifacts/own_program.h"
 #include "ops/artifacts/source_commit.h"
 #include "ops/artifacts/specs.h"
 #include "ops/core/host_errors.h"
@@ -101,6 +102,17 @@ bool hasNoRelease(const Inventory& inventory, const ServiceName& service, const 
   return manifest != nullptr && !manifest->has_release && version.str() == kSystemVersion;
 }
 
+bool isThisProgram(const Inventory& inventory, const ServiceName& service, const Version& version) {
+  return inventory.isConsulAgent(service) && versionOfProgram(kThisProgram) == version;
+}
+
+// Its `sign_off` applies to a release whose digest the registry has. The agent's releases are
+// binaries of clusterctl, which nobody has signed.
+const Inventory& policyForDeployed(const Inventory& inventory, const ServiceName& service) {
+  static const Inventory kWithoutSignOff;
+  return inventory.isConsulAgent(service) ? kWithoutSignOff : inventory;
+}
+
 auto asReleaseOf(const ServiceName& service) {
   return [&service](const ReleaseSource& release) { return release.forService(service); };
 }
@@ -122,7 +134,7 @@ Result<ReleaseSource> copyFromHosts(Operation& operation, const ServiceName& ser
                             hosts, now, true));
   const auto held =
       std::make_shared<std::pair<TempDir, release::ReleaseStore>>(std::move(directory), copy);
-  return signedOff(inventory, Store(held, &held->second), info, signatures, now)
+  return signedOff(policyForDeployed(inventory, service), Store(held, &held->second), info, signatures, now)
       .map(asReleaseOf(service));
 }
 
@@ -147,7 +159,7 @@ Result<ReleaseSource> releaseOnHosts(Operation& operation, const ServiceName& se
   CCTL_TRY(const Signatures signatures,
            gatherSignatures(operation, release::ReleaseStore(inventory.releases), info, service,
                             hosts, now, true));
-  CCTL_TRY(ReleaseSource source, signedOff(inventory, nullptr, info, signatures, now));
+  CCTL_TRY(ReleaseSource source, signedOff(policyForDeployed(inventory, service), nullptr, info, signatures, now));
   source.open = [temporary, directory](const FileEntry& file) -> Result<Fd> {
     if (auto fd = openFile(paths::join(directory, file.path), O_RDONLY | O_NOFOLLOW)) return fd;
     return fail(Code::kFailed,
@@ -213,10 +225,17 @@ ServiceName storedName(const Inventory& inventory, const ServiceName& service,
 Result<ReleaseSource> loadRelease(const Inventory& inventory, const ServiceName& service,
                                   const Version& version, WallTime now) {
   if (hasNoRelease(inventory, service, version)) return noRelease(service);
+  if (isThisProgram(inventory, service, version)) return releaseOfProgram(service, kThisProgram, nullptr);
   const auto store = std::make_shared<const release::ReleaseStore>(inventory.releases);
   CCTL_TRY(const ReleaseInfo info,
            loadExact(*store, storedName(inventory, service, version), version));
   return signedOff(inventory, store, info, now).map(asReleaseOf(service));
+}
+
+Result<ReleaseSource> releaseOfProgram(const ServiceName& service, const std::string& program,
+                                       const CancelToken* cancel) {
+  CCTL_TRY(const ProgramStore stored, storeProgram(service, program, cancel));
+  return signedOff(Inventory(), stored.store, stored.release, SystemClock().wall());
 }
 
 Result<void> checkLocalCopy(const Inventory& inventory, const ServiceName& service,
@@ -232,6 +251,7 @@ Result<ReleaseSource> bringRelease(Operation& operation, const ServiceName& serv
                                    AlteredCopy altered) {
   const Inventory& inventory = operation.inventory();
   if (hasNoRelease(inventory, service, version)) return noRelease(service);
+  if (isThisProgram(inventory, service, version)) return releaseOfProgram(service, kThisProgram, operation.cancel);
   const WallTime now = SystemClock().wall();
   auto store = std::make_shared<const release::ReleaseStore>(inventory.releases);
   const ServiceName stored_as = storedName(inventory, service, version);
@@ -272,7 +292,7 @@ Result<ReleaseSource> bringRelease(Operation& operation, const ServiceName& serv
   }
   CCTL_TRY(const Signatures signatures,
            gatherSignatures(operation, *store, *info, service, hosts, now, dry_run));
-  return signedOff(inventory, store, *info, signatures, now).map(asReleaseOf(service));
+  return signedOff(policyForDeployed(inventory, service), store, *info, signatures, now).map(asReleaseOf(service));
 }
 
 Result<ReleaseSource> findRelease(Operation& operation, const ServiceName& service,
@@ -359,7 +379,7 @@ std::string signedOffText(const ReleaseSource& release) {
 
 std::string deployCommandFor(const Inventory& inventory, const ServiceName& service) {
   const Manifest* manifest = inventory.findService(service);
-  const bool needs_version = manifest == nullptr || (manifest->has_release && !manifest->build);
+  const bool needs_version = manifest == nullptr || (manifest->has_release && !manifest->build && !inventory.isConsulAgent(service));
   return fmt::format("clusterctl deploy {}{}", inventory.applicationOf(service),
                      needs_version ? " VERSION" : "");
 }

@@ -22,6 +22,11 @@ ServiceName storedName(const Inventory& inventory, const ServiceName& service,
                                                 const ServiceName& service, const Version& version,
                                                 WallTime now);
 
+// clusterctl's own binary as a release of `service`. Like the shim, it needs no sign-off.
+[[nodiscard]] Result<ReleaseSource> releaseOfProgram(const ServiceName& service,
+                                                     const std::string& program,
+                                                     const CancelToken* cancel);
+
 // kRefused when the store has it, and not as it was added.
 [[nodiscard]] Result<void> checkLocalCopy(const Inventory& inventory, const ServiceName& service,
                                           const Version& version);

@@ -23,6 +23,7 @@
 #include "ops/ports/exposure.h"
 #include "ops/rendering/container_network.h"
 #include "protocol/ingress.h"
+#include "protocol/names.h"
 #include "protocol/runs.h"
 
 namespace cctl::ops {
@@ -156,6 +157,8 @@ void shimsHaveFeatures(Check& c) {
   std::vector<std::string> required = featuresOf(c.inventory(), c.manifest());
   if (c.wanted.hasHooks() || c.manifest().check) required.emplace_back(protocol::kRunFeature);
   if (c.inventory().isIngress(c.wanted.service)) required.emplace_back(protocol::kIngressFeature);
+  if (c.inventory().isConsulAgent(c.wanted.service))
+    required.emplace_back(protocol::kConsulFeature);
   for (const HostConnection* host : c.seen.placement->targets)
     c.require(checkFeatures(*host, required));
   if (c.intent().stateful && !c.intent().handovers.empty())
@@ -172,9 +175,12 @@ void hostsAreSetUp(Check& c) {
     if (!host->hello.logout_risk.empty()) c.warn(host->name.str(), host->hello.logout_risk);
     if (host->hello.uid == 0 && c.manifest().user.empty() && !c.manifest().container &&
         c.plan.deployed.empty() && !c.inventory().isIngress(c.wanted.service))
-      c.warn(c.wanted.service.str(),
-             "runs as root because its manifest has no `user`; set `user: auto`, or `user: root` "
-             "if that is intended");
+      c.warn(c.wanted.service.str(), c.inventory().isConsulAgent(c.wanted.service)
+                                         ? "runs as root; it gets an account of its own if each of "
+                                           "its hosts has `become: sudo` or `ssh.user: root`"
+                                         : "runs as root because its manifest has no `user`; set "
+                                           "`user: auto`, or `user: root` "
+                                           "if that is intended");
   }
 }
 

@@ -7,6 +7,7 @@
 #include "model/config/master_service.h"
 #include "model/config/pinned_inputs.h"
 #include "ops/advice/remedies.h"
+#include "ops/artifacts/own_program.h"
 #include "ops/change/resolve_in_master.h"
 #include "ops/change/resolve_job_settings.h"
 #include "ops/checkout/checkout.h"
@@ -76,11 +77,11 @@ bool isAppliedBy(const ApplyRequest& request, const Inventory& inventory,
          *request.service == inventory.applicationOf(service);
 }
 
-// A service without a release has only one version, so it needs no --set of its own. The ingress
-// needs none at all, because cluster.yaml asks for it.
+// A service without a release has only one version, so it needs no --set of its own. A generated
+// service needs none at all, because cluster.yaml asks for it.
 Result<bool> isNamedImplicitly(Operation& operation, const ApplyRequest& request,
                                const Manifest& manifest, const Desired& desired) {
-  if (operation.inventory().isIngress(manifest.service)) return desired.version.empty();
+  if (operation.inventory().isGenerated(manifest.service)) return desired.version.empty();
   if (manifest.has_release || request.versions.empty() || request.service) return false;
   if (desired.version.empty())
     return isRetired(operation.registers, manifest.service).map(std::logical_not());
@@ -142,6 +143,9 @@ Result<void> chooseVersion(Operation& operation, const ApplyRequest& request,
   if (!wanted.names_version) return keepDeployedVersion(operation, desired, wanted);
   wanted.action = "deploy";
   wanted.version = release != named.end() ? release->second.info.version : Version(kSystemVersion);
+  if (release == named.end() && wanted.inventory->isConsulAgent(wanted.service)) {
+    CCTL_TRY(wanted.version, versionOfProgram(kThisProgram));
+  }
   return release != named.end() ? setRelease(release->second, wanted)
                                 : resolveDeployedRelease(operation, wanted);
 }

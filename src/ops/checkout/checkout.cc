@@ -199,6 +199,7 @@ Result<bool> differsInSharedInputs(Operation& operation, const Manifest& manifes
   if (!manifest.place.group.empty()) inputs.insert({"groups", "hosts"});
   if (manifest.backup) inputs.insert("backups");
   if (inventory.isIngress(manifest.service)) inputs.insert("ingress");
+  if (inventory.isConsulAgent(manifest.service)) inputs.insert({"consul", "groups", "hosts"});
   CCTL_TRY(const ContentMemory memory, readContentMemory(operation.registers, {}));
   CCTL_TRY(const DigestKey key, findDigestKey(operation, memory.key_id));
   ContentDigests unused;
@@ -276,7 +277,7 @@ Result<void> warnOfUndoing(Operation& operation, const ServiceName& service,
     if (own.contains(name) || (name == kClusterFile && use == CheckoutUse::kRestore))
       warnOfUndone(operation, name, known);
     else if (name == kClusterFile && manifest != nullptr &&
-             (inventory.isIngress(service) || !usedVariables(inventory, *manifest).empty()))
+             (inventory.isGenerated(service) || !usedVariables(inventory, *manifest).empty()))
       operation.warnOnce(service.str(),
                          "takes values from this checkout, without " + changeText(name, known));
   }

@@ -76,7 +76,7 @@ Result<JobSettings> decodeJobSettings(const std::string& text) {
 }
 
 Result<void> checkTakesSettings(const Inventory& inventory, const ServiceName& application) {
-  if (inventory.isIngress(application) || application.str() == kMasterService)
+  if (inventory.isGenerated(application) || application.str() == kMasterService)
     return fail(Code::kRefused, "a job cannot change the settings of clusterctl's own services");
   if (!inventory.services.at(inventory.processesOf(application).front()).has_release)
     return fail(Code::kRefused,

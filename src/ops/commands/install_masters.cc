@@ -1,4 +1,5 @@
 #include "ops/commands/install_masters.h"
+#include "ops/artifacts/release_source.h"
 
 #include <algorithm>
 
@@ -241,9 +242,8 @@ Result<MastersOutcome> installMasters(Operation& operation, const MastersRequest
   operation.events.phase("connecting to " + counted(inventory.hosts.size(), "host"));
   operation.fleet.begin(inventory.registry_hosts, Need::kPlaced);
   operation.fleet.begin(allHosts(inventory), Need::kPlaced);
-  CCTL_TRY(const TempDir directory, TempDir::create("clusterctl-install"));
   CCTL_TRY(const ReleaseSource release,
-           makeMasterRelease(request.program, directory.path(), operation.cancel));
+           releaseOfProgram(ServiceName(kMasterService), request.program, operation.cancel));
 
   MastersOutcome outcome;
   outcome.version = release.info.version;

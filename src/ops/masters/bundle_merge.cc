@@ -12,7 +12,7 @@ namespace {
 std::set<ServiceName> manifestNames(const Inventory& inventory) {
   std::set<ServiceName> names;
   for (const auto& [service, manifest] : inventory.services)
-    if (!inventory.isIngress(service)) names.insert(inventory.applicationOf(service));
+    if (!inventory.isGenerated(service)) names.insert(inventory.applicationOf(service));
   return names;
 }
 

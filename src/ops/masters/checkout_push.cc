@@ -200,7 +200,7 @@ Result<void> sendCheckout(Operation& operation, Operation& observer, const Sent&
 
 void sendJobSettings(const Operation& operation, const Inventory& deployed,
                      const AdmittedSettings& settings) {
-  if (deployed.isIngress(settings.application)) return;  // it has no manifest of its own
+  if (deployed.isGenerated(settings.application)) return;  // it has no manifest of its own
   Operation job = operation;
   job.checkout = std::make_shared<CheckoutState>();
   job.checkout->commit = settings.job.commit

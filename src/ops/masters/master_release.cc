@@ -2,29 +2,10 @@
 
 #include <nlohmann/json.hpp>
 
-#include "base/digest.h"
-#include "base/file.h"
-#include "base/version.h"
+#include "base/json.h"
 #include "model/config/master_service.h"
-#include "model/core/host_paths.h"
-#include "ops/artifacts/release_source.h"
 
 namespace cctl::ops {
-
-Result<ReleaseSource> makeMasterRelease(const std::string& program, const std::string& directory,
-                                        const CancelToken* cancel) {
-  CCTL_TRY(const std::string bytes, readFile(program, size_t{2} << 30));
-  const ServiceName service(kMasterService);
-  const Version version(fmt::format("{}-{:.12}", kVersion, sha256Hex(bytes)));
-  const std::string source = paths::join(directory, "source");
-  CCTL_CHECK(makeDirs(paths::join(source, "bin")));
-  CCTL_CHECK(replaceFile(paths::join(source, kMasterProgram), bytes, 0755, Sync::kNo));
-  Inventory own;
-  own.releases = paths::join(directory, "store");
-  const WallTime now = SystemClock().wall();
-  CCTL_CHECK(release::ReleaseStore(own.releases).add(service, version, source, {now, cancel}));
-  return loadRelease(own, service, version, now);
-}
 
 Result<Spec> masterSpec(const ServeSettings& settings, const std::vector<HostName>& hosts,
                         const Version& version, bool as_root, const std::string& tls_digest) {

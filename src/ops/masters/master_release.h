@@ -1,4 +1,4 @@
-// The release and the built-in manifest of installed masters.
+// The built-in manifest of installed masters.
 #pragma once
 
 #include <string>
@@ -10,12 +10,6 @@
 namespace cctl::ops {
 
 inline constexpr char kMasterProgram[] = "bin/clusterctl";
-
-// Adds `program` to a new store in `directory`. The version names the program's digest. Like the
-// shim, this release needs no sign-off.
-[[nodiscard]] Result<ReleaseSource> makeMasterRelease(const std::string& program,
-                                                      const std::string& directory,
-                                                      const CancelToken* cancel);
 
 // The API settings are arguments, so that no later inventory can keep a master from restarting.
 // `tls_digest` makes a new certificate a change of the spec.

@@ -1,159 +1,86 @@
-// The part of Consul's HTTP API that service discovery clients read (docs/consul.md). A host is a
-// node, an endpoint is a service instance with one check, and the cluster is the only datacenter.
+// The part of Consul's HTTP API that service discovery clients read, from the master's model.
 #include <algorithm>
 #include <nlohmann/json.hpp>
 
-#include "serve/api/consul_query.h"
+#include "model/core/primary.h"
+#include "ops/serving/replica_members.h"
 #include "serve/api/handlers.h"
+#include "serve/consul/catalog.h"
 
 namespace cctl::serve {
 namespace {
 
 constexpr Millis kConsulGap{20};  // the least time between two evaluations of a blocking query
 
-// The cluster as one query sees it.
-class Catalog {
+class ModelCatalog final : public CatalogSource {
  public:
-  Catalog(const ClusterSnapshot& snapshot, const ConsulQuery& query)
-      : snapshot_(snapshot), inventory_(*snapshot.inventory), query_(query) {}
+  explicit ModelCatalog(std::shared_ptr<const ClusterSnapshot> snapshot)
+      : snapshot_(std::move(snapshot)), inventory_(*snapshot_->inventory) {}
 
-  Json nodes() const {
-    Json list = Json::array();
-    for (const auto& [name, host] : snapshot_.hosts)
-      if (isSelected(name)) list.push_back(node(name, host->address));
-    return list;
+  std::string datacenter() const override { return inventory_.cluster; }
+
+  const ConsulNames& names() const override {
+    static const ConsulNames kNone;
+    return inventory_.consul ? inventory_.consul->names : kNone;
   }
 
-  Json services() const {
-    Json map = Json::object();
-    for (const auto& [name, view] : snapshot_.services)
-      if (!selectedEndpoints(name).empty()) map[name.str()] = tagsOf(name);
-    return map;
+  std::map<HostName, std::string> addresses() const override {
+    std::map<HostName, std::string> all;
+    for (const auto& [name, host] : snapshot_->hosts) all[name] = host->address;
+    return all;
   }
 
-  Json service(const ServiceName& name) const {
-    Json list = Json::array();
-    for (const Endpoint* endpoint : selectedEndpoints(name)) {
-      Json entry = node(endpoint->host, endpoint->address);
-      entry["NodeMeta"] = entry.at("Meta");
-      entry.erase("Meta");
-      const Json instance = serviceInstance(*endpoint);
-      for (const auto& member : instance.items())
-        entry[member.key() == "Service" ? "ServiceName" : "Service" + member.key()] =
-            member.value();
-      list.push_back(std::move(entry));
-    }
-    return list;
-  }
-
-  Json health(const ServiceName& name) const {
-    Json list = Json::array();
-    for (const Endpoint* endpoint : selectedEndpoints(name))
-      if (!query_.passing || endpoint->state == EndpointState::kReady)
-        list.push_back({{"Node", node(endpoint->host, endpoint->address)},
-                        {"Service", serviceInstance(*endpoint)},
-                        {"Checks", Json::array({check(*endpoint)})}});
-    return list;
-  }
-
-  Json checks(const std::string& state) const {
-    Json list = Json::array();
-    for (const auto& [name, view] : snapshot_.services)
-      for (const Endpoint* endpoint : selectedEndpoints(name))
-        if (state == "any" || state == checkStatus(*endpoint)) list.push_back(check(*endpoint));
-    return list;
-  }
-
- private:
-  static const char* checkStatus(const Endpoint& endpoint) {
-    return endpoint.state == EndpointState::kReady ? "passing" : "critical";
-  }
-
-  // Consul has one port per instance.
-  static int mainPort(const Endpoint& endpoint) {
-    for (const char* name : {"main", "http"})
-      if (endpoint.ports.contains(name)) return endpoint.ports.at(name);
-    return endpoint.ports.empty() ? 0 : endpoint.ports.begin()->second;
-  }
-
-  // It has the port, because some clients notice a new generation only by a change in the checks.
-  static std::string serviceId(const Endpoint& endpoint) {
-    return fmt::format("{}-{}-{}", endpoint.instance.service, endpoint.instance.index,
-                       mainPort(endpoint));
-  }
-
-  std::map<std::string, std::string> labelsOf(const HostName& name) const {
+  std::map<std::string, std::string> labelsOf(const HostName& name) const override {
     const Host* host = inventory_.findHost(name);
     return host != nullptr ? host->labels : std::map<std::string, std::string>();
   }
 
-  std::vector<std::string> tagsOf(const ServiceName& name) const {
+  std::vector<ServiceName> services() const override {
+    std::vector<ServiceName> all;
+    all.reserve(snapshot_->services.size());
+    for (const auto& [name, view] : snapshot_->services) all.push_back(name);
+    return all;
+  }
+
+  std::vector<std::string> tagsOf(const ServiceName& name) const override {
     const Manifest* manifest = inventory_.findService(name);
     return manifest != nullptr ? manifest->tags : std::vector<std::string>();
   }
 
-  bool isSelected(const HostName& host) const {
-    if (query_.node_meta.empty()) return true;
-    const auto labels = labelsOf(host);
-    return std::includes(labels.begin(), labels.end(), query_.node_meta.begin(),
-                         query_.node_meta.end());
+  CatalogMembers membersOf(const ServiceName& name) const override {
+    const auto found = snapshot_->services.find(name);
+    if (found == snapshot_->services.end()) return {};
+    const std::vector<Endpoint>& endpoints = found->second->endpoints.endpoints;
+    CatalogMembers members;
+    for (const Endpoint& endpoint : endpoints) members.push_back({endpoint});
+    if (primaryProbeOf(endpoints).empty()) return members;
+    // The last report of an unheard host counts only without a rival.
+    std::vector<size_t> primaries = findPrimaries(endpoints, /*trusts_unheard=*/false);
+    if (primaries.empty()) primaries = findPrimaries(endpoints, /*trusts_unheard=*/true);
+    if (primaries.size() == 1) members[primaries.front()].is_primary = true;
+    return members;
   }
 
-  std::vector<const Endpoint*> selectedEndpoints(const ServiceName& name) const {
-    const auto found = snapshot_.services.find(name);
-    if (found == snapshot_.services.end()) return {};
-    std::vector<std::string> tags = tagsOf(name);
-    for (std::string& tag : tags) tag = http::lowerCase(tag);
-    for (const std::string& tag : query_.tags)
-      if (std::find(tags.begin(), tags.end(), tag) == tags.end()) return {};
-    std::vector<const Endpoint*> selected;
-    for (const Endpoint& endpoint : found->second->endpoints.endpoints)
-      if (isSelected(endpoint.host)) selected.push_back(&endpoint);
-    return selected;
+ private:
+  std::vector<size_t> findPrimaries(const std::vector<Endpoint>& endpoints,
+                                    bool trusts_unheard) const {
+    std::vector<const protocol::InstanceStatus*> reports(endpoints.size());
+    for (size_t i = 0; i < endpoints.size(); ++i) {
+      const auto host = snapshot_->hosts.find(endpoints[i].host);
+      if (host == snapshot_->hosts.end() || host->second->state == HostState::kDown ||
+          (host->second->state != HostState::kUp && !trusts_unheard))
+        continue;
+      for (const protocol::InstanceStatus& status : host->second->instances)
+        if (status.current && status.service == endpoints[i].instance.service.str() &&
+            status.index == endpoints[i].instance.index)
+          reports[i] = &status;
+    }
+    return ops::findPrimaries(reports);
   }
 
-  Json node(const HostName& name, const std::string& address) const {
-    return {{"ID", name.str()},
-            {"Node", name.str()},
-            {"Address", address},
-            {"Datacenter", inventory_.cluster},
-            {"TaggedAddresses", Json::object()},
-            {"Meta", labelsOf(name)}};
-  }
-
-  Json serviceInstance(const Endpoint& endpoint) const {
-    Json meta = {{"version", endpoint.version.str()}, {"instance", endpoint.instance.text()}};
-    for (const auto& [name, port] : endpoint.ports) meta["port_" + name] = std::to_string(port);
-    return {{"ID", serviceId(endpoint)},
-            {"Service", endpoint.instance.service.str()},
-            {"Tags", tagsOf(endpoint.instance.service)},
-            {"Address", endpoint.address},
-            {"Port", mainPort(endpoint)},
-            {"Meta", meta},
-            {"Weights", {{"Passing", 1}, {"Warning", 1}}}};
-  }
-
-  Json check(const Endpoint& endpoint) const {
-    return {{"Node", endpoint.host.str()},
-            {"CheckID", "service:" + serviceId(endpoint)},
-            {"Name", "clusterctl endpoint"},
-            {"Status", checkStatus(endpoint)},
-            {"Notes", ""},
-            {"Output", endpointStateName(endpoint.state)},
-            {"ServiceID", serviceId(endpoint)},
-            {"ServiceName", endpoint.instance.service.str()},
-            {"ServiceTags", tagsOf(endpoint.instance.service)}};
-  }
-
-  const ClusterSnapshot& snapshot_;
+  const std::shared_ptr<const ClusterSnapshot> snapshot_;
   const Inventory& inventory_;
-  const ConsulQuery& query_;
 };
-
-// Consul compares names without regard to case, and those of services are in lower case.
-ServiceName requestedService(const Call& call) {
-  return ServiceName(http::lowerCase(call.captures[0]));
-}
 
 // Waits until the feed has an entry after `position`. False if the request ends first.
 bool awaitFeedEntry(const Call& call, uint64_t position, Deadline deadline) {
@@ -175,9 +102,7 @@ Answer blockingQuery(const Call& call, const std::function<Json(const Catalog&)>
       !query.datacenter.empty() && query.datacenter != cluster)
     return fail(Code::kNotFound, "there is no datacenter \"{}\"; this one is \"{}\"",
                 query.datacenter, cluster);
-  const std::string& target = call.request.target;
-  const std::string key = dumpJson(Json::array(
-      {target.substr(0, target.find('?')), query.passing, query.tags, query.node_meta}));
+  const std::string key = consulQueryKey(call.request.target, query);
   const Deadline deadline = Deadline::in(query.wait);
   for (;;) {
     const uint64_t position = call.api.feed.end();
@@ -187,8 +112,10 @@ Answer blockingQuery(const Call& call, const std::function<Json(const Catalog&)>
       return errorResponse(500,
                            "No cluster leader: the registry has no quorum; the parameter stale "
                            "allows the last known answer");
-    auto [index, body] = call.api.consul_index.answer(
-        key, [&] { return dumpJson(select(Catalog(*model.snapshot(), query))); });
+    auto [index, body] = call.api.consul_index.answer(key, [&] {
+      const ModelCatalog source(model.snapshot());
+      return dumpJson(select(Catalog(source, query, Catalog::Listing::kAll)));
+    });
     const bool again =
         query.index == std::to_string(index) && awaitFeedEntry(call, position, deadline);
     if (!call.isStillAuthorized()) return errorResponse(401, "the token was revoked");
@@ -207,12 +134,8 @@ Answer blockingQuery(const Call& call, const std::function<Json(const Catalog&)>
 
 Answer getConsulAgent(const Call& call) {
   const ClusterModel& model = call.api.cluster.model();
-  const std::string name = model.master().name;
   return jsonResponse(
-      {{"Config",
-        {{"Datacenter", model.inventory()->cluster}, {"NodeName", name}, {"Server", true}}},
-       {"Member", {{"Name", name}}},
-       {"Meta", Json::object()}});
+      consulAgentJson(model.inventory()->cluster, model.master().name, /*is_server=*/true));
 }
 
 Answer getConsulLeader(const Call& call) {
@@ -229,20 +152,19 @@ Answer getConsulNodes(const Call& call) { return blockingQuery(call, &Catalog::n
 Answer getConsulServices(const Call& call) { return blockingQuery(call, &Catalog::services); }
 
 Answer getConsulService(const Call& call) {
-  return blockingQuery(
-      call, [&](const Catalog& catalog) { return catalog.service(requestedService(call)); });
+  return blockingQuery(call,
+                       [&](const Catalog& catalog) { return catalog.service(call.captures[0]); });
 }
 
 Answer getConsulServiceHealth(const Call& call) {
-  return blockingQuery(
-      call, [&](const Catalog& catalog) { return catalog.health(requestedService(call)); });
+  return blockingQuery(call,
+                       [&](const Catalog& catalog) { return catalog.health(call.captures[0]); });
 }
 
 Answer getConsulChecks(const Call& call) {
   const std::string& state = call.captures[0];
-  if (state != "any" && state != "passing" && state != "warning" && state != "critical")
-    return fail(Code::kUsage, "the state must be any, passing, warning or critical");
-  return blockingQuery(call, [&](const Catalog& catalog) { return catalog.checks(state); });
+  CCTL_CHECK(checkConsulState(state));
+  return blockingQuery(call, [&](const Catalog& catalog) { return catalog.checksIn(state); });
 }
 
 }  // namespace cctl::serve

@@ -1,8 +1,5 @@
 #include "serve/install/installed_master.h"
 
-#include <sys/socket.h>
-#include <sys/un.h>
-
 #include <cerrno>
 #include <cstdlib>
 
@@ -15,6 +12,7 @@
 #include "ops/masters/bundle_push.h"
 #include "protocol/stored_secrets.h"
 #include "serve/alerts/alert_targets.h"
+#include "serve/install/notify_shim.h"
 #include "transport/key_pair.h"
 
 namespace cctl::serve {
@@ -33,21 +31,6 @@ class IgnoredEvents final : public ops::EventSink {
 
 std::string keyFileIn(const std::string& root) {
   return paths::join(paths::masterDir(root), "id_ed25519");
-}
-
-// As sd_notify(3) does. It does not wait for a shim that is stuck.
-Result<void> notifyShim(const std::string& state) {
-  const char* const variable = std::getenv("NOTIFY_SOCKET");
-  if (variable == nullptr) return {};
-  const std::string_view path = variable;
-  sockaddr_un address{};
-  address.sun_family = AF_UNIX;
-  path.copy(address.sun_path, sizeof(address.sun_path) - 1);
-  const Fd socket(::socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0));
-  if (!socket || ::sendto(socket.get(), state.data(), state.size(), MSG_NOSIGNAL,
-                          reinterpret_cast<const sockaddr*>(&address), sizeof(address)) < 0)
-    return failErrno(errno, "NOTIFY_SOCKET");
-  return {};
 }
 
 // A master that is locked out cannot write to the registry, so its own shim has to report that.

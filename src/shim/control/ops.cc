@@ -185,7 +185,8 @@ Kept Ops::hello(const HelloRequest& request, const Responder& responder) {
                          kJobRunFeature,     kIngressFeature,      kStorageFeature,
                          kRecordsFeature,    kLayerFilesFeature,   kListenersFeature,
                          kVisitFeature,      kClientTracesFeature, kCrashReportsFeature,
-                         kLogFilesFeature,   kRecheckFeature,      kEndpointProbeFeature});
+                         kLogFilesFeature,   kRecheckFeature,      kEndpointProbeFeature,
+                         kConsulFeature});
   if (hasChosenIpv4(host_.root)) reply.features.emplace_back(kChoseIpv4Feature);
   reply.watched = monitor_.isWatched();
   reply.pid = ::getpid();

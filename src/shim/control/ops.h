@@ -53,6 +53,7 @@ class Ops {
   void resumeAlerts();
 
   Links& links() { return links_; }
+  Primaries& primaries() { return primaries_; }
   Ingress& ingress() { return ingress_; }
   Records& records() { return records_; }
   Restores& restores() { return restores_; }

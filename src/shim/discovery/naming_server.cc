@@ -87,21 +87,31 @@ class NamingServer::Client {
   void take(const std::string& line) {
     const auto json = parseJson(line);
     if (!json) return complain(json.error().message);
-    for (const char* verb : {"resolve", "watch"}) {
+    for (const char* verb : {"resolve", "watch", "local"}) {
       const auto name = json->is_object() ? json->find(verb) : json->end();
       if (name == json->end()) continue;
       if (!name->is_string() || !parseServiceName(name->get<std::string>()))
         return complain("that is not the name of a service");
       const auto service = name->get<std::string>();
+      if (verb[0] == 'l') return sayLocal(service);
       if (verb[0] == 'w' && watched_.size() >= kMaxWatches && watched_.count(service) == 0)
         return complain("too many watches");
-      if (verb[0] == 'w' && watched_.insert(service).second)
+      if (verb[0] == 'w' && watched_.insert(service).second) {
+        if (server_.watched_.try_emplace(service).second) server_.followRoles(service);
         server_.watched_[service].clients.push_back(this);
+      }
       recordUse(service, 1);
       noteLookup(service);
       return say(server_.lineOf(service));
     }
     complain("say {\"resolve\":\"SERVICE\"} or {\"watch\":\"SERVICE\"}");
+  }
+
+  void sayLocal(const std::string& service) {
+    const auto& instances = server_.sources_.local_instances;
+    say(std::make_shared<const std::string>(
+        fmt::format("{{\"format\":1,\"service\":\"{}\",\"instances\":{}}}\n", service,
+                    instances ? dumpJson(instances(service)) : "[]")));
   }
 
   void complain(const std::string& why) {
@@ -223,12 +233,28 @@ NamingServer::Line NamingServer::lineOf(const std::string& service) {
   if (watched == watched_.end())
     return std::make_shared<const std::string>(names_.lineFor(service));
   if (Line line = watched->second.line.lock()) return line;
-  auto line = std::make_shared<const std::string>(names_.lineFor(service));
+  std::string text = names_.lineFor(service);
+  const Role role = watched->second.role ? watched->second.role() : Role();
+  if (role.is_pending) text.insert(text.rfind('}'), ",\"roles_pending\":true");
+  const size_t primary = text.find(
+      fmt::format("\"instance\":\"{}/{}\"", service, role.primary.value_or(-1)));
+  if (primary != std::string::npos) text.insert(primary, "\"primary\":true,");
+  auto line = std::make_shared<const std::string>(std::move(text));
   watched->second.line = line;
   return line;
 }
 
+void NamingServer::followRoles(const std::string& service) {
+  if (sources_.follow_roles) watched_.at(service).role = sources_.follow_roles(service);
+}
+
 void NamingServer::onChange(const std::string& service) {
+  if (!watched_.contains(service)) return;
+  followRoles(service);
+  notifyWatchers(service);
+}
+
+void NamingServer::notifyWatchers(const std::string& service) {
   const auto watched = watched_.find(service);
   if (watched == watched_.end()) return;
   watched->second.line.reset();

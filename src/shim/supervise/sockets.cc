@@ -7,6 +7,8 @@
 
 #include <cerrno>
 
+#include "model/core/consul_service.h"
+
 namespace cctl::shim {
 namespace {
 
@@ -58,6 +60,18 @@ bool bindAlone(int fd, const void* address, socklen_t length) {
   return bound;
 }
 
+Result<Fd> bindIpv4(in_addr_t host, int port) {
+  Fd socket(::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0));
+  if (!socket) return failErrno(errno, "socket");
+  sockaddr_in address{};
+  address.sin_family = AF_INET;
+  address.sin_addr.s_addr = htonl(host);
+  address.sin_port = htons(static_cast<uint16_t>(port));
+  if (!bindAlone(socket.get(), &address, sizeof address))
+    return failErrno(errno, fmt::format("cannot bind port {}", port));
+  return socket;
+}
+
 // On both families where the host has IPv6, else on IPv4.
 Result<Fd> bindAnywhere(int port) {
   const int off = 0;
@@ -71,14 +85,7 @@ Result<Fd> bindAnywhere(int port) {
     if (errno != EADDRNOTAVAIL && errno != EAFNOSUPPORT)
       return failErrno(errno, fmt::format("cannot bind port {}", port));
   }
-  socket.reset(::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0));
-  if (!socket) return failErrno(errno, "socket");
-  sockaddr_in any{};
-  any.sin_family = AF_INET;
-  any.sin_port = htons(static_cast<uint16_t>(port));
-  if (!bindAlone(socket.get(), &any, sizeof any))
-    return failErrno(errno, fmt::format("cannot bind port {}", port));
-  return socket;
+  return bindIpv4(INADDR_ANY, port);
 }
 
 }  // namespace
@@ -104,7 +111,8 @@ Result<void> Sockets::bind(const Key& key, int port) {
   if (const auto known = portOf(key); known == port) return {};
   release(key);
   makeWay(key.first, port);  // one that had another name
-  CCTL_TRY(Fd socket, bindAnywhere(port));
+  CCTL_TRY(Fd socket, key.first.service == kConsulService ? bindIpv4(INADDR_LOOPBACK, port)
+                                                          : bindAnywhere(port));
   bound_[key] = {port, std::move(socket), false};
   keep(key);
   return {};

@@ -466,6 +466,11 @@ std::vector<protocol::InstanceStatus> Supervisor::status(const std::string& serv
   return found;
 }
 
+const protocol::GenerationSpec* Supervisor::specOf(const GenerationId& id) const {
+  const Generation* loaded = generations_->find(id);
+  return loaded != nullptr ? &loaded->spec() : nullptr;
+}
+
 std::optional<bool> Supervisor::isReady(const InstanceRef& ref,
                                         const std::map<std::string, int>& ports) const {
   const InstanceRecord* instance = storage_.find(ref);

@@ -62,6 +62,8 @@ class Supervisor {
   // Without figures, it reads nothing from /proc or the disk about running instances.
   std::vector<protocol::InstanceStatus> status(const std::string& service,
                                                bool with_figures = true);
+  // Of a generation that status() lists; otherwise it may be null.
+  const protocol::GenerationSpec* specOf(const GenerationId& id) const;
   Backups& backups() { return *backups_; }
   Guests& guests() { return *guests_; }
   // Of the newest registry that this host has heard of by its names or orders; 0: of none.

@@ -824,7 +824,7 @@ std::vector<std::string> currentFeatures() {
   std::vector<std::string> features = supervisorFeatures();
   features.insert(features.end(),
                   {kWatchFeature, kSecretsFeature, kDataCopyFeature, kHandoverFeature,
-                   kNamesPatchFeature, kLayerFilesFeature, kRecheckFeature});
+                   kNamesPatchFeature, kLayerFilesFeature, kRecheckFeature, kConsulFeature});
   return features;
 }
 

@@ -9,9 +9,9 @@
 #include "http/client.h"
 #include "serve/api/authenticator.h"
 #include "serve/api/change_feed.h"
-#include "serve/api/consul_query.h"
 #include "serve/api/rate_limiter.h"
 #include "serve/api/routes.h"
+#include "serve/consul/consul_query.h"
 #include "unit/serve/fake_cluster.h"
 
 namespace cctl::serve {

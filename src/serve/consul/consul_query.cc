@@ -1,4 +1,4 @@
-#include "serve/api/consul_query.h"
+#include "serve/consul/consul_query.h"
 
 #include <algorithm>
 #include <array>
