@@ -7,7 +7,7 @@
 namespace cctl::serve {
 namespace {
 
-using WitnessedKind = ops::Obstacle::Kind;
+using WitnessedKind = ops::FailoverObstacle::Kind;
 
 const char* stateOfUnanswered(const ServiceView& service, int index) {
   for (const Endpoint& one : service.endpoints.endpoints)
@@ -29,7 +29,7 @@ void addWitnessNotes(const ClusterSummary& summary, const ServiceName& service,
   const Manifest* manifest = cluster.manifestOf(service);
   const bool has_failover = manifest != nullptr && manifest->failover;
   bool needs_operator = false;
-  for (const ops::Obstacle& one : *cluster.obstacles) {
+  for (const ops::FailoverObstacle& one : *cluster.obstacles) {
     if (!one.isFromWitnesses() || one.service != service.str() || one.host != problem.host)
       continue;
     std::string& note = problem.notes.emplace_back(fmt::format("{}/{}: ", one.service, one.index));
@@ -46,7 +46,7 @@ void addWitnessNotes(const ClusterSummary& summary, const ServiceName& service,
     problem.has_unanswered = true;
     note += fmt::format("it answers no witness, and {} ({})",
                         stateOfUnanswered(*cluster.services.at(service), one.index), one.why);
-    const ops::Obstacle* failure =
+    const ops::FailoverObstacle* failure =
         ops::findFailedFailover(*cluster.obstacles, one.service, one.host, one.index);
     if (!has_failover || !moves_by_itself) {
       needs_operator = true;

@@ -24,8 +24,9 @@ std::vector<const Endpoint*> replicasOnThirdHosts(const ClusterSnapshot& cluster
   return replicas;
 }
 
-ops::Obstacle recordOfFinding(const Placed& placed, const WitnessRounds& rounds, bool is_braked) {
-  using Kind = ops::Obstacle::Kind;
+ops::FailoverObstacle recordOfFinding(const Placed& placed, const WitnessRounds& rounds,
+                                      bool is_braked) {
+  using Kind = ops::FailoverObstacle::Kind;
   const Kind of_loss = is_braked ? Kind::kUnansweredBraked : Kind::kUnanswered;
   return {.kind = rounds.finding() == WitnessFinding::kLost      ? of_loss
                   : rounds.finding() == WitnessFinding::kAnswers ? Kind::kAnswering

@@ -9,13 +9,13 @@ namespace cctl::serve {
 namespace {
 
 // The model's obstacles are sorted by it.
-auto subjectOfObstacle(const ops::Obstacle& one) {
+auto subjectOfObstacle(const ops::FailoverObstacle& one) {
   return std::tie(one.kind, one.service, one.index, one.host);
 }
 
 }  // namespace
 
-void ObstacleRecord::add(ops::Obstacle obstacle) {
+void ObstacleRecord::add(ops::FailoverObstacle obstacle) {
   constexpr size_t kLongestReason = 500;
   obstacle.why = printable(obstacle.why.substr(0, obstacle.why.find('\n')), kLongestReason);
   obstacle.since = context_.runtime.clock->wall();
@@ -31,9 +31,9 @@ void ObstacleRecord::add(ops::Obstacle obstacle) {
 }
 
 void ObstacleRecord::removeIf(const ServiceName& service,
-                              const std::function<bool(const ops::Obstacle&)>& has_ended) {
+                              const std::function<bool(const ops::FailoverObstacle&)>& has_ended) {
   context_.model.updateObstacles([&](ops::Obstacles& all) {
-    std::erase_if(all, [&](const ops::Obstacle& one) {
+    std::erase_if(all, [&](const ops::FailoverObstacle& one) {
       return one.service == service.str() && has_ended(one);
     });
   });
@@ -43,7 +43,7 @@ void ObstacleRecord::setFindingsOfWitnesses(ops::Obstacles findings) {
   std::ranges::sort(findings, {}, subjectOfObstacle);
   bool has_changed = false;
   context_.model.updateObstacles([&](ops::Obstacles& all) {
-    const auto first = std::ranges::find_if(all, &ops::Obstacle::isFromWitnesses);
+    const auto first = std::ranges::find_if(all, &ops::FailoverObstacle::isFromWitnesses);
     has_changed = !std::equal(first, all.end(), findings.begin(), findings.end());
     all.insert(all.erase(first, all.end()), findings.begin(), findings.end());
   });

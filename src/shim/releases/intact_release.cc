@@ -1,4 +1,4 @@
-#include "shim/releases/intact_image.h"
+#include "shim/releases/intact_release.h"
 
 #include <sys/stat.h>
 #include <unistd.h>
@@ -24,10 +24,10 @@ uint64_t stampWithoutCtime(struct stat info) {
 
 }  // namespace
 
-IntactImage::IntactImage(std::shared_ptr<const ReleaseManifest> release, const std::string& dir)
+IntactRelease::IntactRelease(std::shared_ptr<const ReleaseManifest> release, const std::string& dir)
     : release_(std::move(release)), expected_(release_->copy->intact_fingerprint), cursor_(dir) {}
 
-bool IntactImage::survey(size_t budget) {
+bool IntactRelease::survey(size_t budget) {
   while (stamps_.size() < release_->files.size()) {
     if (budget == 0) return false;
     budget -= std::min(budget, kCostOfStat);
@@ -39,7 +39,7 @@ bool IntactImage::survey(size_t budget) {
   return true;
 }
 
-std::optional<uint64_t> IntactImage::link(const protocol::ReleaseFile& file, TreeCursor& target) {
+std::optional<uint64_t> IntactRelease::link(const protocol::ReleaseFile& file, TreeCursor& target) {
   const protocol::ReleaseFile* own = release_->find(file.path);
   if (found_ != expected_ || own == nullptr || *own != file || !file.link.empty())
     return std::nullopt;
@@ -54,7 +54,7 @@ std::optional<uint64_t> IntactImage::link(const protocol::ReleaseFile& file, Tre
   return std::nullopt;
 }
 
-uint64_t IntactImage::renewedFingerprint() {
+uint64_t IntactRelease::renewedFingerprint() {
   if (found_ != expected_) return 0;
   uint64_t fingerprint = 0;
   for (size_t i = 0; i < stamps_.size(); ++i) {

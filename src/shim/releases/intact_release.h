@@ -1,5 +1,5 @@
-// An installed image whose files have not changed since they were hashed. The next version links
-// them without reading them.
+// An installed release whose files have not changed since they were hashed. The next version of an
+// image, and the other processes of an application, link them without reading them.
 #pragma once
 
 #include <memory>
@@ -12,16 +12,16 @@
 
 namespace cctl::shim {
 
-class IntactImage {
+class IntactRelease {
  public:
   // `dir` is the release's directory.
-  IntactImage(std::shared_ptr<const ReleaseManifest> release, const std::string& dir);
+  IntactRelease(std::shared_ptr<const ReleaseManifest> release, const std::string& dir);
 
-  // Compares the files with the image's fingerprint, within a budget of ReleaseCheck. True when it
-  // is done. The other methods need that, and give nothing if a file has changed.
+  // Compares the files with the release's fingerprint, within a budget of ReleaseCheck. True when
+  // it is done. The other methods need that, and give nothing if a file has changed.
   bool survey(size_t budget);
 
-  // Links the image's equal file into `target`, and returns the new link's fingerprint.
+  // Links the release's equal file into `target`, and returns the new link's fingerprint.
   std::optional<uint64_t> link(const protocol::ReleaseFile& file, TreeCursor& target);
 
   // The fingerprint after links to the files were removed, which changes their ctime. 0 if anything
