@@ -19,13 +19,21 @@ place: {place}
 user: root
 run: [bin/server]
 ports: {{main: auto}}
-health: {{ready: {{tcp: main}}}}
+health: {{ready: {ready}}}
 """
 SERVER = """#!/usr/bin/python3 -S
 import os, socket
 server = socket.create_server(("", int(os.environ["PORT_MAIN"])))
 while True:
     server.accept()[0].close()
+"""
+HTTP_SERVER = r"""#!/usr/bin/python3 -S
+import contextlib, os, socket
+server = socket.create_server(("", int(os.environ["PORT_MAIN"])))
+while True:
+    with contextlib.suppress(OSError), server.accept()[0] as client:
+        client.recv(4096)
+        client.sendall(b"HTTP/1.0 200 OK\r\n\r\n")
 """
 
 
@@ -102,11 +110,12 @@ class Cluster:
     def json(self, *words: str) -> Any:
         return json.loads(self.run("-o", "json", *words))
 
-    def deploy(self, service: str, place: str, more: str = "") -> None:
-        (self.inventory / f"services/{service}.yaml").write_text(MANIFEST.format(service=service, place=place) + more)
+    def deploy(self, service: str, place: str, more: str = "", http: bool = False) -> None:
+        manifest = MANIFEST.format(service=service, place=place, ready='{http: "main:/"}' if http else "{tcp: main}")
+        (self.inventory / f"services/{service}.yaml").write_text(manifest + more)
         program = self.directory / service / "bin/server"
         program.parent.mkdir(parents=True)
-        program.write_text(SERVER)
+        program.write_text(HTTP_SERVER if http else SERVER)
         program.chmod(0o755)
         self.run("release", "add", service, "1", str(self.directory / service))
         self.run("deploy", service, "1")

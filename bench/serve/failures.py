@@ -4,6 +4,7 @@ import datetime
 import json
 import os
 import random
+import re
 import signal
 import socket
 import subprocess
@@ -51,6 +52,28 @@ def power_loss(cluster: Cluster, master: Master) -> tuple[float, float]:
     seconds_until(lambda: victim in cluster.ready_hosts("fixed"))
     seconds_until(lambda: master.log.read_text().count("removed from") > removals)
     return withdrawn, replaced - own_start
+
+
+def prepare_hang(cluster: Cluster) -> None:
+    cluster.deploy("checked", "{hosts: [host4, host5]}", http=True)
+    cluster.deploy("leaving", "{group: pair, count: 1}", "failover: true\n", http=True)
+
+
+def hang(cluster: Cluster, master: Master) -> tuple[float, float]:
+    """A host's shim and services stop, and its sshd does not. Until clients have left, and until the replacement."""
+    [victim] = cluster.ready_hosts("leaving")
+    number = victim.removeprefix("host")
+    pids = cluster.testbed("exec", number, "pgrep -f '[c]lusterctl-shim|bin/[s]erver'").split()
+    at_a_random_phase()
+    began = time.monotonic()
+    cluster.testbed("exec", number, "kill", "-STOP", *pids)
+    withdrawn = seconds_until(lambda: victim not in cluster.ready_hosts("checked"), began)
+    replaced = seconds_until(lambda: set(cluster.ready_hosts("leaving")) - {victim}, began)
+    logged = len(master.log.read_text())
+    cluster.testbed("exec", number, "kill", "-CONT", *pids)
+    seconds_until(lambda: victim in cluster.ready_hosts("checked"))
+    seconds_until(lambda: re.search("leaving/0.* removed from", master.log.read_text()[logged:]))
+    return withdrawn, replaced
 
 
 def crash(cluster: Cluster, index: int) -> float:
