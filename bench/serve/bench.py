@@ -1,6 +1,7 @@
 """The master and its dashboard.
 
-Parts: loss, peers (with loss), crash, leader, page, verdicts, simulated, and on request scale and capacity.
+Parts: loss, hang, agent, peers (with loss or agent), crash, leader, page, verdicts, simulated, and on request scale
+and capacity.
 """
 
 import concurrent.futures
@@ -19,7 +20,7 @@ from typing import Any
 
 from figures import Figure, Options
 
-from . import failures, page, peers
+from . import agent, failures, page, peers
 from .cluster import AFTER, Cluster
 
 NAME = "serve"
@@ -69,6 +70,11 @@ def on_test_hosts(options: Options, directory: Path, runs: int) -> Iterator[Figu
             yield row("power loss until other hosts' clients have the new list", "s", withdrawn, 3.2, moved)
             yield row("power loss until a replacement is published, less its start", "s", replaced, AFTER + 1,
                       restarted)
+        if wants(options, "hang"):
+            failures.prepare_hang(cluster)
+            hangs = [failures.hang(cluster, master) for _ in range(runs)]
+            yield row("hung host until other hosts' clients have the new list", "s", [one[0] for one in hangs], 10)
+            yield row("hung host until a replacement is published", "s", [one[1] for one in hangs], 20)
         if wants(options, "crash"):
             yield row("crash until a subscriber on another host knows", "ms",
                       [failures.crash(cluster, index) * 1000 for index in range(runs)], 20)
@@ -88,6 +94,17 @@ def on_test_hosts(options: Options, directory: Path, runs: int) -> Iterator[Figu
             down, unreachable = failures.false_verdicts(cluster, master, window)
             yield Figure(f"false verdicts in {window} s with 5% packet loss and busy CPUs", "hosts", down, target="0",
                          limit=0, notes=[f"{unreachable} alerts of an unreachable host, which move nothing"])
+
+
+def beside_consul(options: Options, directory: Path, runs: int) -> Iterator[Figure]:
+    cluster = Cluster(options.build, directory)
+    with cluster.running():
+        delays, memory = agent.own(cluster, runs)
+    peer = agent.consul(directory, runs) if wants(options, "peers") and shutil.which("consul") else None
+    yield row("agent: a change until the answer to a blocking query", "ms", delays, 50,
+              {"consul": statistics.median(peer[0])} if peer else None)
+    yield row("agent: resident memory with 100 watched services", "MB", [memory], 20,
+              {"consul": peer[1]} if peer else None)
 
 
 @contextlib.contextmanager
@@ -177,9 +194,12 @@ def capacity(options: Options, runs: int) -> Iterator[Figure]:
 def run(options: Options) -> list[Figure]:
     runs = 2 if options.quick else 10
     measured: list[Figure] = []
-    if any(wants(options, part) for part in ("loss", "crash", "leader", "page", "verdicts")):
+    if any(wants(options, part) for part in ("loss", "hang", "crash", "leader", "page", "verdicts")):
         with tempfile.TemporaryDirectory(prefix="clusterctl-bench-") as directory:
             measured += on_test_hosts(options, Path(directory), runs)
+    if wants(options, "agent"):
+        with tempfile.TemporaryDirectory(prefix="clusterctl-bench-") as directory:
+            measured += beside_consul(options, Path(directory), runs)
     fleets = {USUAL_FLEET: runs} if wants(options, "simulated") else {}
     if "scale" in options.only:
         fleets |= dict.fromkeys(SCALE_FLEETS, 1 if options.quick else 3)
