@@ -121,7 +121,8 @@ upgrade: {{{self.story.upgrade}, observe: 1s, drain: 1s}}
             self.kill_processes(host)
         others = [one for one in self.hosts.values() if one != host]
         struck = {"nowhere": [], "partly": others[:1], "everywhere": WORKERS}[story.outage]
-        self.crashing |= {(version, f"host{one}") for one in struck for version in ["2", "1"][:1 + story.has_bad_target]}
+        versions = ["2", "1"] if story.has_bad_target else ["2"]
+        self.crashing |= {(version, f"host{one}") for one in struck for version in versions}
         for one in struck:
             self.kill_processes(one)
         bed.ask("sleep", ms=6000)
@@ -154,8 +155,9 @@ upgrade: {{{self.story.upgrade}, observe: 1s, drain: 1s}}
         if last[0] != wish[0]:
             return [*max((one for one in tried if one[0] == wish[0]), key=len)]
         advice = re.findall(r"(?<!then run )'clusterctl ([^']+)'", output)
-        advice += [step["command"].removeprefix("clusterctl ") for problem in self.c.json("status", check=None)["problems"]
-                   for step in problem["next"] if not step.get("do_first")]
+        for problem in self.c.json("status", check=None)["problems"]:
+            advice += [step["command"].removeprefix("clusterctl ") for step in problem["next"]
+                       if not step.get("do_first")]
         undoing = {"rollback", "deploy"} - {wish[0]}
         choices += [words for words in map(shlex.split, advice) if words[0] in CHANGING - undoing]
         return next((one for one in choices if one not in tried), None)

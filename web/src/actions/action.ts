@@ -157,7 +157,10 @@ export function undrain(host: string): Action {
     target: host,
     path: pathOf("hosts", host, "undrain"),
     options: {},
-    fields: [{ type: "flag", key: "back", label: "Move instances back until services are evenly spread" }, ALLOW_DEGRADED],
+    fields: [
+      { type: "flag", key: "back", label: "Move instances back until services are evenly spread" },
+      ALLOW_DEGRADED,
+    ],
     effect: "The host accepts new instances again.",
   };
 }
