@@ -62,6 +62,17 @@ Directories hostDirectoriesIn(std::string_view list, const ElfNeeds& elf,
   return found;
 }
 
+// Turns "{{ release_dir }}" into "{{release_dir}}".
+std::string withoutBlanksInTags(std::string_view text) {
+  std::string result;
+  bool is_in_tag = false;
+  for (const char c : text) {
+    if (!is_in_tag || (c != ' ' && c != '\t')) result += c;
+    is_in_tag = result.ends_with("{{") || (is_in_tag && !result.ends_with("}}"));
+  }
+  return result;
+}
+
 bool hasTagBesideReleaseDir(std::string_view text) {
   for (size_t at = text.find("{{"); at != std::string_view::npos; at = text.find("{{", at + 2))
     if (!text.substr(at).starts_with(kInRelease)) return true;
@@ -71,7 +82,7 @@ bool hasTagBesideReleaseDir(std::string_view text) {
 }  // namespace
 
 LibrarySearch::LibrarySearch(const ReleaseInfo& release, const std::string& library_path)
-    : has_unknown_directory_(hasTagBesideReleaseDir(library_path)) {
+    : has_unknown_directory_(hasTagBesideReleaseDir(withoutBlanksInTags(library_path))) {
   if (release.elf.empty() || has_unknown_directory_) return;
   // A library without RUNPATH also uses the RPATH of whatever loads it, which may be any file.
   Directories inherited;
@@ -79,7 +90,8 @@ LibrarySearch::LibrarySearch(const ReleaseInfo& release, const std::string& libr
     if (!elf.has_runpath) inherited.merge(hostDirectoriesIn(elf.run_path, elf, release));
   const std::set<std::string> own = release.ownLibraries();
   // The shim puts the release's lib/ in front.
-  const std::string variable = fmt::format("{}/lib:{}", kInRelease, library_path);
+  const std::string variable =
+      fmt::format("{}/lib:{}", kInRelease, withoutBlanksInTags(library_path));
   for (const ElfNeeds& elf : release.elf) {
     Directories directories = hostDirectoriesIn(variable + ":" + elf.run_path, elf, release);
     if (!elf.has_runpath && elf.interpreter.empty())

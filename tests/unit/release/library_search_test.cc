@@ -37,6 +37,8 @@ TEST_CASE("library search: the loader's tokens, links to the host, and templates
   CHECK(missingWith("/opt/v/${LIB}", false, "") == "");
   CHECK(missingWith("$ORIGIN/../vendor/lib64", false, "") == "");
   CHECK(missingWith("$ORIGIN/../lib", false, "{{release_dir}}/x") == "libv.so libw.so ");
+  CHECK(missingWith("", false, "{{ release_dir }}/x") == "libv.so libw.so ");
+  CHECK(missingWith("", false, "{{ release_dir }}/vendor/lib64") == "");
   CHECK(missingWith("", false, "{{vars.oracle_home}}/lib") == "");
 }
 
