@@ -5,6 +5,7 @@
 #include <set>
 #include <tuple>
 
+#include "model/config/chosen_ports.h"
 #include "model/config/dependency_graph.h"
 #include "model/config/limits.h"
 #include "model/core/node_set.h"
@@ -288,8 +289,16 @@ std::vector<HostName> certainHosts(const Inventory& inventory, const Manifest& m
   return hosts;
 }
 
+// The processes of an application are deployed together, so neither can take the other's place.
+bool isLinkClashInApplication(const Inventory& inventory, const ServiceName& one,
+                              const ServiceName& other, uint16_t port) {
+  return inventory.applicationOf(one) == inventory.applicationOf(other) &&
+         (findLinkAt(inventory.services.at(one), port) != nullptr ||
+          findLinkAt(inventory.services.at(other), port) != nullptr);
+}
+
 // No mistake where one is to take the other's place, so that it keeps nobody from anything.
-void checkSharedPorts(const Inventory& inventory, Problems& warnings) {
+void checkSharedPorts(const Inventory& inventory, Problems& problems, Problems& warnings) {
   std::map<std::tuple<HostName, uint16_t, bool>, ServiceName> holders;
   for (const auto& [name, manifest] : inventory.services) {
     const std::vector<HostName> hosts = certainHosts(inventory, manifest);
@@ -299,14 +308,21 @@ void checkSharedPorts(const Inventory& inventory, Problems& warnings) {
       std::map<ServiceName, std::vector<std::string>> clashes;
       for (const HostName& host : hosts) {
         const auto [holder, fresh] = holders.emplace(std::tuple{host, number, udp}, name);
-        if (!fresh && holder->second != name) clashes[holder->second].push_back(host.str());
+        if (!fresh && holder->second != name &&
+            (udp || !shareLinkPort(inventory, holder->second, name, number)))
+          clashes[holder->second].push_back(host.str());
       }
-      for (const auto& [other, on] : clashes)
-        warnings.add(
-            placeOf(manifest, {key, entry}),
-            fmt::format("{}.{}: {} and {} cannot run side by side, both want port {} on {}", key,
-                        entry, other, name, number, foldNodeSet(on)),
-            hint);
+      for (const auto& [other, on] : clashes) {
+        const bool is_error = !udp && isLinkClashInApplication(inventory, name, other, number);
+        (is_error ? problems : warnings)
+            .add(placeOf(manifest, {key, entry}),
+                 fmt::format("{}.{}: {} and {} cannot run side by side, both want port {} on {}",
+                             key, entry, other, name, number, foldNodeSet(on)),
+                 is_error
+                     ? "processes share a local_port only if their links have the same service, "
+                       "port and instance; give one of them a `connect` with another local_port"
+                     : hint);
+      }
     };
     for (const Port& port : manifest.ports)
       if (port.fixed)
@@ -341,7 +357,7 @@ void checkInventory(const Inventory& inventory, bool services_read, Problems& pr
   const Variables variables = variablesOf(inventory, nullptr);
   checkSecretVariables(inventory.secrets, variables, problems);
   checkCycles(inventory, problems);
-  checkSharedPorts(inventory, warnings);
+  checkSharedPorts(inventory, problems, warnings);
   if (!services_read) return;
   checkUnusedTemplates(inventory, warnings);
   for (const auto& [name, manifest] : inventory.services) {

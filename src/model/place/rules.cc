@@ -5,6 +5,7 @@
 #include <map>
 #include <string_view>
 
+#include "model/config/chosen_ports.h"
 #include "model/core/node_set.h"
 
 namespace cctl {
@@ -24,6 +25,7 @@ struct PlaceCandidate {
 // What the rules know of the instance that needs a host.
 struct PlaceApplicant {
   ServiceName service;
+  const Inventory* inventory = nullptr;
   Footprint footprint{};
   int per_host = 1;
   const PlaceCandidate* approved = nullptr;
@@ -56,7 +58,9 @@ const std::pair<const FixedPort, InstanceId>* findTakenPort(const PlaceApplicant
                                                             const PlaceCandidate& c) {
   for (const FixedPort& port : a.footprint.ports)
     for (auto [one, end] = c.host->ports.equal_range(port); one != end; ++one)
-      if (one->second.service != a.service) return &*one;
+      if (one->second.service != a.service &&
+          (port.udp || !shareLinkPort(*a.inventory, a.service, one->second.service, port.number)))
+        return &*one;
   return nullptr;
 }
 
@@ -267,6 +271,7 @@ std::string HostChoice::explain() const {
 HostChooser::HostChooser(PlaceInput input, const Placement& own)
     : input_(std::move(input)),
       table_(std::make_unique<Table>(Table{{.service = input_.manifest.service,
+                                            .inventory = &input_.inventory,
                                             .footprint = footprintOf(input_.manifest),
                                             .per_host = input_.manifest.place.per_host}})) {
   table_->addRows(input_);

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "model/config/chosen_ports.h"
 #include "model/config/master_service.h"
 #include "ops/core/probe.h"
 #include "ops/core/snapshot.h"
@@ -95,6 +96,20 @@ std::vector<protocol::LinkStatus> linksOnHost(Operation& operation, const Manife
       .links;
 }
 
+// A link of the host that has `port`, and cannot share it with the manifest's service; or null.
+const protocol::LinkStatus* findLinkInTheWay(const Inventory& inventory, const Manifest& manifest,
+                                             uint16_t port,
+                                             const std::vector<protocol::LinkStatus>& links) {
+  for (const protocol::LinkStatus& link : links) {
+    if (link.local_port != port) continue;
+    const ServiceName holder(link.service);
+    const bool can_share =
+        holder == manifest.service || shareLinkPort(inventory, holder, manifest.service, port);
+    if (!can_share || findLinkAt(manifest, port) == nullptr) return &link;
+  }
+  return nullptr;
+}
+
 }  // namespace
 
 Result<TakenPorts> findTakenPorts(Operation& operation, const Manifest& manifest,
@@ -104,12 +119,8 @@ Result<TakenPorts> findTakenPorts(Operation& operation, const Manifest& manifest
   for (const Placed& one : itemsOf<StartStep>(plan)) starts.emplace(one.host, one.instance);
   std::vector<Port> ports = manifest.ports;
   std::erase_if(ports, [](const Port& port) { return port.isAuto(); });
-  std::set<int> of_links;
   for (const ServiceLink& link : manifest.links)
-    if (const auto port = manifest.hostPortOf(link)) {
-      ports.push_back({link.name, port});
-      of_links.insert(*port);
-    }
+    if (const auto port = manifest.hostPortOf(link)) ports.push_back({link.name, port});
   if (ports.empty()) return {};
   for (const auto& [name, id] : starts) {
     CCTL_TRY(HostConnection * host, operation.fleet.await(name));
@@ -122,9 +133,9 @@ Result<TakenPorts> findTakenPorts(Operation& operation, const Manifest& manifest
                                        [&](const protocol::InstanceStatus& one) {
                                          return hasPort(operation.inventory(), one, declared);
                                        });
-      const auto link = std::ranges::find(links, port, &protocol::LinkStatus::local_port);
-      if (link != links.end() && !declared.udp) {
-        if (link->service != manifest.service.str() || !of_links.contains(port))
+      if (!declared.udp && std::ranges::count(links, port, &protocol::LinkStatus::local_port) > 0) {
+        if (const auto* link =
+                findLinkInTheWay(operation.inventory(), manifest, *declared.fixed, links))
           taken[{name, port}] = {
               Code::kBadInput,
               fmt::format("{} is to have port {} on {}, and the link {}.{} has it: choose another "

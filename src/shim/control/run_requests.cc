@@ -164,7 +164,7 @@ class RunStream final : public Request {
     if (const std::string why = parts_.supervisor.guests().whyClosed(spec); !why.empty())
       return fail(Code::kRefused, "{}/{} {}", spec.service, spec.index, why);
     parts_.supervisor.backups().beforeCommand(spec.dataOwner());
-    links_.openForRun(forwardedLinks(spec));
+    CCTL_CHECK(links_.openForRun(forwardedLinks(spec)));
     CCTL_TRY(RunHandle handle, runs_.start(request, std::move(prepared_)));
     if (runsTask(request)) copyToLog(request);
     protocol::Event event;

@@ -20,6 +20,10 @@ std::map<int, protocol::Link> mergeLinks(const std::vector<protocol::Link>& link
   return merged;
 }
 
+bool haveSameTarget(const protocol::Link& a, const protocol::Link& b) {
+  return a.target == b.target && a.port == b.port && a.instance == b.instance;
+}
+
 std::vector<Destination> readyDestinations(const protocol::Link& link, std::string_view host,
                                            const std::vector<Endpoint>& endpoints) {
   if (link.follows_primary && endpoints.size() > 1) return {};  // they have no probe

@@ -14,6 +14,9 @@ namespace cctl::shim {
 // A chosen port leads where its newest claim says.
 std::map<int, protocol::Link> mergeLinks(const std::vector<protocol::Link>& links);
 
+// Whether both lead to the same endpoints, whichever services have them.
+bool haveSameTarget(const protocol::Link& a, const protocol::Link& b);
+
 struct Destination {
   InstanceId instance;
   HostName host;

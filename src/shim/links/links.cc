@@ -103,6 +103,7 @@ void Links::onFound(const protocol::Link& link, Fd listener) {
   if (!listener) return;
   Entry& entry = entries_.contains(link.local_port) ? entries_[link.local_port] : entryFor(link);
   entry.forwarded = true;
+  entry.names.try_emplace(link.service, link.name);
   if (entry.served.listener) return;
   entry.served.listener = std::move(listener);
   entry.served.socket_serial = ++serial_;
@@ -127,11 +128,15 @@ Result<protocol::ReservedLinks> Links::reserve(protocol::LinksReserveRequest req
 Result<int> Links::reserveChosen(protocol::Link& link) {
   Entry& entry = entries_.contains(link.local_port) ? entries_.at(link.local_port) : entryFor(link);
   const protocol::Link& holder = entry.served.route.link;
-  if (holder.service != link.service)
+  if (holder.service != link.service && !entry.names.contains(link.service) &&
+      !haveSameTarget(holder, link))
     return fail(Code::kRefused, "port {} is taken by the link {}.{}; choose another `local_port`",
                 link.local_port, holder.service, holder.name);
+  protocol::Link as_holder = link;
+  as_holder.service = holder.service;
+  as_holder.name = holder.name;
   link.port_claim =
-      holder.port_claim + (isSameLink(holder, link) && holder.hasChosenPort() ? 0 : 1);
+      holder.port_claim + (isSameLink(holder, as_holder) && holder.hasChosenPort() ? 0 : 1);
   CCTL_CHECK(bind(entry));
   return link.local_port;
 }
@@ -147,10 +152,24 @@ Result<int> Links::reserveOne(protocol::Link link, PortPool pool) {
   return link.local_port;
 }
 
-void Links::openForRun(const std::vector<protocol::Link>& links) {
-  if (links.empty()) return;
-  for (const protocol::Link& link : links) entryFor(link).forwarded = true;
+Result<void> Links::openForRun(const std::vector<protocol::Link>& links) {
+  if (links.empty()) return {};
+  const std::map<int, protocol::Link> in_use = mergeLinks(supervisor_.linksInUse());
+  for (const protocol::Link& link : links)
+    if (const auto old = in_use.find(link.local_port);
+        link.hasChosenPort() && old != in_use.end() && link.port_claim >= old->second.port_claim &&
+        !haveSameTarget(link, old->second))
+      return fail(Code::kFailed,
+                  "connect.{} was edited, but port {} still leads to its old target, {}; apply the "
+                  "edit first with 'clusterctl apply', and then repeat this command",
+                  link.name, link.local_port, old->second.target);
+  for (const protocol::Link& link : links) {
+    Entry& entry = entryFor(link);
+    entry.forwarded = true;
+    entry.names[link.service] = link.name;
+  }
   update();
+  return {};
 }
 
 void Links::update() {
@@ -172,19 +191,24 @@ void Links::update() {
 // Forwards the links of generations and runs, and closes those that are not even reserved. Returns
 // whether a run or a reservation keeps one open.
 bool Links::selectForwarded() {
-  const std::map<int, protocol::Link> in_use = mergeLinks(supervisor_.linksInUse());
-  for (const auto& [port, link] : in_use) {
-    Entry& entry = entryFor(link);
-    entry.forwarded = true;
-    entry.reserved_until = {};
+  const std::vector<protocol::Link> links = supervisor_.linksInUse();
+  const std::map<int, protocol::Link> in_use = mergeLinks(links);
+  for (const auto& [port, link] : in_use) entryFor(link).reserved_until = {};
+  std::map<int, std::map<std::string, std::string>> names;
+  for (const protocol::Link& link : links) names[link.local_port][link.service] = link.name;
+  bool is_used_by_run = false;
+  for (auto& [port, entry] : entries_) {
+    for (const auto& [service, name] : std::exchange(entry.names, std::move(names[port])))
+      if (!entry.names.contains(service) && runs_.hasRunInProgress(service)) {
+        entry.names[service] = name;
+        is_used_by_run = true;
+      }
+    entry.forwarded = !entry.names.empty();
   }
-  for (auto& [port, entry] : entries_)
-    if (entry.forwarded && !in_use.contains(port))
-      entry.forwarded = runs_.hasRunInProgress(entry.served.route.link.service);
   std::erase_if(entries_, [now = host_.loop.now()](const auto& one) {
     return !one.second.forwarded && one.second.reserved_until <= now;
   });
-  return entries_.size() > in_use.size();
+  return is_used_by_run || entries_.size() > in_use.size();
 }
 
 void Links::refresh(Entry& entry) {
@@ -233,9 +257,11 @@ void Links::status(const std::string& service,
   for (const auto& [port, entry] : entries_) {
     const protocol::Link& link = entry.served.route.link;
     const auto& ready = entry.served.route.ready;
-    if (!entry.forwarded || (!service.empty() && link.service != service)) continue;
-    links.push_back({link.service, link.name, link.target, port, static_cast<int>(ready.size())});
-    links.back().problem = entry.problem.empty() ? forwarder_problem_ : entry.problem;
+    for (const auto& [user, name] : entry.names) {
+      if (!service.empty() && user != service) continue;
+      links.push_back({user, name, link.target, port, static_cast<int>(ready.size())});
+      links.back().problem = entry.problem.empty() ? forwarder_problem_ : entry.problem;
+    }
   }
   if (links.empty()) return done({});
   forwarders_.survey(
@@ -262,9 +288,12 @@ std::vector<std::string> Links::problems() const {
   for (const auto& [port, entry] : entries_)
     if (const protocol::Link& link = entry.served.route.link; !entry.problem.empty())
       found.push_back(fmt::format(
-          "link {0}.{1}: {2}; end the process that has the port, or get another port with "
-          "'clusterctl deploy {0} VERSION --force'",
-          link.service, link.name, entry.problem));
+          "link {}.{}: {}; end the process that has the port, or {}", link.service, link.name,
+          entry.problem,
+          link.hasChosenPort()
+              ? "edit `local_port` and run 'clusterctl apply'"
+              : fmt::format("get another port with 'clusterctl deploy {} VERSION --force'",
+                            link.service)));
   if (!forwarder_problem_.empty())
     found.push_back(forwarder_problem_ + "; the shim tries again by itself");
   return found;

@@ -36,7 +36,8 @@ class Links {
 
   [[nodiscard]] Result<protocol::ReservedLinks> reserve(protocol::LinksReserveRequest request);
   // Forwards these links for as long as their service has a run in progress.
-  void openForRun(const std::vector<protocol::Link>& links);
+  // Fails if a chosen port still leads to the target from before an edit.
+  [[nodiscard]] Result<void> openForRun(const std::vector<protocol::Link>& links);
   void onStopped(const protocol::LinksStoppedRequest& request);
 
   // Of one service, or of all if it is empty. `done` may be called at once.
@@ -51,6 +52,8 @@ class Links {
     ServedLink served{};
     bool forwarded = false;      // false: the port is only reserved
     bool has_endpoints = false;  // `served.route.ready` is current
+    // The link's name in each service that uses it. Several services can share a chosen port.
+    std::map<std::string, std::string> names{};
     SteadyTime reserved_until{};
     std::string problem{};  // why the port is not bound
     ReachWatch::Trials trials{};
