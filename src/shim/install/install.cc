@@ -19,6 +19,7 @@
 #include "base/version.h"
 #include "model/core/host_paths.h"
 #include "protocol/messages.h"
+#include "protocol/session.h"
 #include "shim/control/control_client.h"
 #include "shim/decide/host_shutdown.h"
 #include "shim/install/boot_hook.h"
