@@ -193,7 +193,9 @@ class ServiceChecker {
       problems_.add(
           item.where(),
           fmt::format("depends_on: there is no service \"{}\"", printable(item.text())),
-          spellingHint(item.text(), keysOf(inventory_.services), "add its manifest to services/"));
+          spellingHint(item.text(), keysOf(inventory_.services),
+                       item.text() == kConsulService ? "add `consul` to cluster.yaml"
+                                                     : "add its manifest to services/"));
     }
   }
 

@@ -271,7 +271,7 @@ class Loader {
     if (consul == nullptr) return;
     inventory_.templates[kConsulAgentTemplate] = {
         kConsulAgentTemplate, consulAgentConfigText(inventory_), consul->where()};
-    if (services_read_) checkConsulNames(inventory_, warnings_);
+    if (services_read_) checkConsul(inventory_, warnings_);
   }
 
   std::vector<Node> parseManifests(const Layer& layer) {

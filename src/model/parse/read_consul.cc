@@ -5,6 +5,7 @@
 #include "model/parse/read_views.h"
 #include "model/parse/reader.h"
 #include "model/parse/schema.h"
+#include "model/place/placement.h"
 
 namespace cctl {
 namespace {
@@ -36,6 +37,17 @@ ConsulNames readConsulNames(const Node& node, Problems& problems) {
   return names;
 }
 
+void checkHasAgents(const Inventory& inventory, const Manifest& manifest,
+                    const std::vector<HostName>& agents, Problems& warnings) {
+  if (std::ranges::count(manifest.depends_on, ServiceName(kConsulService)) == 0) return;
+  for (const HostName& host : eligibleHosts(inventory, manifest))
+    if (std::ranges::count(agents, host) == 0)
+      return warnings.add(manifest.place.where,
+                          fmt::format("place: {} needs {}, which does not run on {}",
+                                      manifest.service, kConsulService, host),
+                          "add that host to `consul.hosts`");
+}
+
 }  // namespace
 
 ConsulSettings readConsul(const Node& node, const Inventory& inventory, Problems& problems) {
@@ -53,8 +65,10 @@ ConsulSettings readConsul(const Node& node, const Inventory& inventory, Problems
 }
 
 // These are no errors, because the masters' copy of the inventory may lack a new service.
-void checkConsulNames(const Inventory& inventory, Problems& warnings) {
+void checkConsul(const Inventory& inventory, Problems& warnings) {
   if (!inventory.consul) return;
+  for (const auto& [name, manifest] : inventory.services)
+    checkHasAgents(inventory, manifest, inventory.consul->hosts, warnings);
   for (const auto& [name, target] : inventory.consul->names) {
     const Location& where = inventory.source.find("consul")->find("names")->where();
     const std::string what = "consul.names." + printable(name);

@@ -15,6 +15,7 @@ namespace {
 // Without a version it takes the newest of the local store.
 std::string setOption(const Inventory& inventory, const ServiceName& application,
                       Version version = {}) {
+  if (inventory.isConsulAgent(application)) return "";  // `apply` starts it unasked
   if (!inventory.services.at(inventory.processesOf(application).front()).has_release)
     return " --set " + application.str();
   if (const auto stored = release::ReleaseStore(inventory.releases).list(application);

@@ -52,7 +52,8 @@ Result<void> chooseAll(Operation& operation, const DrainRequest& request, const 
   };
   const Inventory& inventory = operation.inventory();
   for (const ServiceName& service : startOrder(inventory.services)) {
-    if (!is_there(service)) continue;
+    // The agent serves whatever stays on the host or returns to it.
+    if (!is_there(service) || inventory.isConsulAgent(service)) continue;
     if (const ServiceName owner(all.at(service).data_of); all.contains(owner)) {
       if (!request.dry_run && dataHostOf(all.at(owner)) != request.host)  // an interrupted move
         CCTL_CHECK(startGuests(operation, owner));

@@ -24,7 +24,7 @@ void addServicesWithoutFailover(const ClusterSnapshot& cluster,
   for (const auto& [name, service] : cluster.services) {
     const Manifest* manifest = cluster.manifestOf(name);
     if (manifest == nullptr || manifest->failover || manifest->isJob() || manifest->isTask() ||
-        name.str() == kMasterService)
+        name.str() == kMasterService || name.str() == kConsulService)
       continue;
     std::map<std::string, std::vector<InstanceId>> by_host;
     for (const auto& [index, host] : service->desired.placement)

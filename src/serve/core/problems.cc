@@ -143,10 +143,11 @@ void addHostProblems(const ClusterSummary& summary, const HostView& host,
   problem.critical |= problem.has_unanswered;
   std::stable_partition(problem.next.begin(), problem.next.end(),
                         [](const NextStep& step) { return step.aim != Aim::kGiveUpData; });
-  // A drained host may be switched off. Its master stays placed there.
+  // A drained host may be switched off. Its master and its agent stay placed there.
   const bool is_expected =
-      host.drained && std::ranges::all_of(problem.services,
-                                          [](const auto& name) { return name == kMasterService; });
+      host.drained && std::ranges::all_of(problem.services, [](const auto& name) {
+        return name == kMasterService || name == kConsulService;
+      });
   if (is_expected || host.state == HostState::kSuspect) problem.alert.reset();
   problem.critical &= !is_expected && !outliveTheirHost(summary, problem.services);
   if (problem.loses_member) problem.notes.emplace_back("it is a member of the registry");

@@ -147,9 +147,10 @@ bool outliveTheirHost(const ClusterSummary& summary, const std::vector<std::stri
     const ServiceName name(one);
     const ServiceSummary& service = summary.services.at(name);
     // A database with synchronous commits also needs a standby.
-    if (service.ready * 2 <= service.desired && one != kMasterService) return false;
+    if (service.ready * 2 <= service.desired && one != kMasterService && one != kConsulService)
+      return false;
     if (!service.hasPrimary()) continue;
-    covered.insert({name, ServiceName(kMasterService)});
+    covered.insert({name, ServiceName(kMasterService), ServiceName(kConsulService)});
     if (const Manifest* manifest = summary.snapshot->manifestOf(name))
       covered.insert(manifest->depends_on.begin(), manifest->depends_on.end());
   }

@@ -3,8 +3,10 @@
 import concurrent.futures
 import unittest
 
+import images
 from consul_agent import AGENT, call, nodes_in, receive, send
 from harness import SharedCluster, wait_for
+from image_case import ImageTest
 from serve_harness import Master
 
 MEMBER = """#!/usr/bin/python3 -IS
@@ -98,6 +100,9 @@ class AgentTest(SharedCluster):
         self.assertEqual(receive(blocked).status, 404)
         self.assertNotEqual(self.pids(AGENT), pids)
 
+    def test_it_does_not_hold_up_the_drain_of_its_host(self):
+        self.assertNotIn(AGENT, self.c.run("drain", "host1", "--dry-run", check=(0, 77)).stderr)
+
     def test_clients_find_the_primary(self):
         self.c.manifest("db", """
             service: db
@@ -123,6 +128,20 @@ class AgentTest(SharedCluster):
             self.c.bed.exec(1, "touch", "/tmp/primary")
             wait_for(lambda: tags() == [["primary"], ["replica"]], what="the master's new tags")
         wait_for(lambda: nodes_in(self.get("health/service/db")) == ["host1"], what="the new primary")
+
+
+class ContainerTest(ImageTest):
+    def test_it_registers_its_inside_port_through_a_link(self):
+        self.c.append("cluster.yaml", "\nconsul: {hosts: all}\n")
+        self.c.run("apply", AGENT)
+        body = '{"Name": "boxed", "Port": 8080}'
+        request = f"PUT /v1/agent/service/register HTTP/1.1\\r\\nHost: consul:8500\\r\\nContent-Length: {len(body)}"
+        script = (f"exec 3<>/dev/tcp/consul/8500; printf '{request}\\r\\n\\r\\n{body}' >&3; "
+                  'read -r status <&3; echo "$status"; sleep infinity')
+        self.manifest("boxed", connect={"consul": AGENT}, init=True, run=["bash", "-c", script],
+                      ports={"main": {"inside": 8080, "optional": True}})
+        self.deploy("boxed", images.shell())
+        self.await_log("boxed", "HTTP/1.1 200")
 
 
 class AgentWithSignOffTest(SharedCluster):

@@ -143,6 +143,8 @@ TEST_CASE("consul agent: wrong settings are reported") {
     CHECK_FALSE(loadWithAgent(consul, app).ok());
   CHECK(loadWithAgent("{hosts: a, names: {x: 'app:main'}}", app).warnings.empty());
   CHECK(loadWithAgent("{hosts: a, names: {x: ap, y: 'app:other'}}", app).warnings.size() == 2);
+  CHECK(loadWithAgent("{hosts: b}", app + "\ndepends_on: [clusterctl-consul]").warnings.size() ==
+        1);
 }
 
 }  // namespace
