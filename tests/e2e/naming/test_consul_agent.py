@@ -52,7 +52,8 @@ class AgentTest(SharedCluster):
         self.assertEqual((wrong_port.status, b"geo has no port 1" in wrong_port.body), (500, True))
         unknown = self.put("agent/service/register", {"Name": "nobody"})
         self.assertEqual((unknown.status, b"`consul.names`" in unknown.body), (500, True))
-        wait_for(lambda: '"nobody"' in self.c.instances(AGENT)[f"{AGENT}/0"]["status_text"], what="the status")
+        wait_for(lambda: '"nobody"' in self.c.instances(AGENT)[f"{AGENT}/0"].get("status_text", ""),
+                 what="the status")
 
     def test_no_request_changes_an_endpoint(self):
         self.deployed("fixed")
