@@ -64,10 +64,13 @@ groups:
         annotations:
           summary: No instance of {{ $labels.service }} serves.
       - alert: ClusterctlCriticalProblem
-        # Of any kind, also one that a later release adds. A service that is down has its alert already.
+        # Of any kind, also one that a later release adds. Those that another rule reports are left out.
         expr: >-
           cluster:clusterctl_problem:max{severity="critical"}
           unless on (cluster, service) ALERTS{alertname="ClusterctlServiceDown"}
+          unless (cluster:clusterctl_problem:max{kind="no-quorum"} and on (cluster) ALERTS{alertname="ClusterctlNoQuorum"})
+          unless (cluster:clusterctl_problem:max{kind="no-leader"} and on (cluster) ALERTS{alertname="ClusterctlNoLeader"})
+          unless (cluster:clusterctl_problem:max{kind="brake"} and on (cluster) ALERTS{alertname="ClusterctlFailoverBrake"})
         for: 1m
         labels: {severity: critical}
         annotations:

@@ -85,6 +85,17 @@ tests:
           - exp_labels: {severity: critical, cluster: prod, kind: of-tomorrow}
             exp_annotations: {summary: "There is a critical problem of the kind of-tomorrow. Run 'clusterctl status'."}
       - {eval_time: 10m, alertname: ClusterctlClustersMixed, exp_alerts: []}
+  - name: a problem that has a rule of its own fires only that one
+    interval: 1m
+    input_series:
+      - {series: 'clusterctl_master_leads{cluster="prod", instance="a"}', values: 0x5}
+      - {series: 'clusterctl_registry_quorum{cluster="prod", instance="a"}', values: 0x5}
+      - {series: 'clusterctl_failover_brake{cluster="prod", instance="a"}', values: 1x5}
+      - {series: 'clusterctl_problem{cluster="prod", instance="a", kind="no-quorum", severity="critical"}', values: 1x5}
+      - {series: 'clusterctl_problem{cluster="prod", instance="a", kind="no-leader", severity="critical"}', values: 1x5}
+      - {series: 'clusterctl_problem{cluster="prod", instance="a", kind="brake", severity="critical"}', values: 1x5}
+    alert_rule_test:
+      - {eval_time: 5m, alertname: ClusterctlCriticalProblem, exp_alerts: []}
   - name: clusters that the scrape configuration does not tell apart
     interval: 1m
     input_series:
