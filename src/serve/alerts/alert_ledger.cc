@@ -11,14 +11,15 @@
 namespace cctl::serve {
 namespace {
 
-constexpr char kQuorumLost[] = "quorum-lost";
-// Ends the variant of a host, so that its alert is corrected once if it has promised a failover.
+// Ends the variant of a host, so that its alert is corrected once when a promised failover fails,
+// and once more when that failover completes.
 constexpr char kFailoverFailed[] = ", failover failed";
 constexpr Millis kQuorumLostAfter{3'000};
 constexpr Millis kFirstQuorumWithin{15'000};  // after a master's start
 constexpr Millis kProblemAlertAfter{10'000};
 constexpr Millis kPageEventAfter{30'000};
 constexpr Millis kStaysCriticalFor{60'000};
+constexpr Millis kRefreshTextsEvery{10'000};
 constexpr size_t kLongestAlertText = 1'000;
 
 bool isUndecided(const HostView& host) {
@@ -58,6 +59,13 @@ std::vector<std::string> movableInstances(const ClusterSnapshot& cluster, const 
       for (const auto& [index, placed] : service->desired.placement)
         if (placed == host) movable.push_back(InstanceId{name, index}.text());
   return movable;
+}
+
+bool awaitsFailover(const ClusterSnapshot& cluster, const ClusterProblem& of_host) {
+  return std::ranges::any_of(of_host.services, [&](const std::string& service) {
+    const Manifest* manifest = cluster.manifestOf(ServiceName(service));
+    return manifest != nullptr && manifest->failover;
+  });
 }
 
 // nullopt before the first sample.
@@ -115,6 +123,8 @@ std::string withRemedyLines(const std::string& text, const ops::Remedies& remedi
 
 void AlertLedger::update(const AlertInput& input) {
   held_.clear();
+  if (std::chrono::abs(input.now - texts_refreshed_) >= kRefreshTextsEvery)
+    texts_refreshed_ = input.now;
   const size_t first_new = state.outbox.size();
   for (const ClusterEvent& event : input.events) takeEvent(input, event);
   followInstances(input);
@@ -228,17 +238,16 @@ void AlertLedger::followHosts(const AlertInput& input) {
     std::string detail = problem.text.substr(cause);
     for (const std::string& note : problem.notes) detail += "\n  " + note;
     const bool lasts = state.open.contains(key) && !state.open.at(key).ended;
+    const bool has_failed = problem.failover_has_failed ||
+                            (lasts && state.open.at(key).variant.ends_with(kFailoverFailed) &&
+                             awaitsFailover(input.cluster, problem));
     raise(input, key,
           {.event = *problem.alert,
            .host = problem.host,
            .summary = fmt::format("{} {}", problem.host, problem.text.substr(0, cause)),
            .detail = detail,
-           .variant =
-               fmt::format("{}{}", hostStateName(*input.cluster.stateOf(problem.host)),
-                           problem.failover_has_failed ||
-                                   (lasts && state.open.at(key).variant.ends_with(kFailoverFailed))
-                               ? kFailoverFailed
-                               : ""),
+           .variant = fmt::format("{}{}", hostStateName(*input.cluster.stateOf(problem.host)),
+                                  has_failed ? kFailoverFailed : ""),
            .instances =
                lasts ? std::vector<std::string>() : movableInstances(input.cluster, problem.host),
            .pages_after = problem.takes_service_down ? Millis(0) : kPageEventAfter,
@@ -279,6 +288,16 @@ void AlertLedger::raiseProblem(const AlertInput& input, const ClusterProblem& pr
          .next = problem.next});
 }
 
+// An alert outlasts its own problem while its incident has others. Its text then describes one.
+void AlertLedger::describeIncident(const std::string& key, const ClusterProblems& problems) {
+  if (std::ranges::count(problems, key, &ClusterProblem::id) > 0) return;
+  OpenAlert& open = state.open.at(key);
+  const auto other = std::ranges::find(problems, open.incident, incidentOf);
+  if (other != problems.end())
+    open.message = withRemedyLines(about(other->subject(), other->text), other->next)
+                       .substr(0, kLongestAlertText);
+}
+
 // The problems that have no event of their own wait a little, because many end by themselves.
 void AlertLedger::followProblems(const AlertInput& input) {
   const std::map<std::string, WallTime> before = std::exchange(problem_since_, {});
@@ -300,6 +319,7 @@ void AlertLedger::followProblems(const AlertInput& input) {
   const auto incidents = findIncidents(problems);
   for (auto& [key, open] : state.open) {
     if (open.alert.event != "problem") continue;
+    if (texts_refreshed_ == input.now) describeIncident(key, problems);
     if (incidents.contains(open.incident))
       open.ended.reset();
     else if (mayReturn(open.incident, problems))
@@ -388,11 +408,30 @@ void AlertLedger::followMembers(const AlertInput& input) {
          .next = {stepOf(Remedy::kSeeRegistry)}});
 }
 
+// A master that is restarted forgets that it has reported a lost quorum, and PagerDuty never ends
+// an alert by itself. It has the alerts of all masters under one key, so any master can end them.
+void AlertLedger::endQuorumAlertsOfOthers(const AlertInput& input) {
+  std::set<std::string> pagers;
+  for (const LeaderAlert& rule : input.cluster.inventory->leader_alerts)
+    if (targetKind(rule, {}) == WebhookKind::kPagerDuty &&
+        (rule.on.contains(LeaderEvent::kQuorumAtRisk) || rule.on.contains(LeaderEvent::kProblem)))
+      pagers.insert(targetKey(rule));
+  if (pagers.empty()) return;
+  queue({.id = stampedId(kQuorumLost, input.now),
+         .event = std::string(leaderEventName(LeaderEvent::kQuorumAtRisk)),
+         .at = input.now,
+         .resolved = true},
+        {pagers.begin(), pagers.end()});
+  state.outbox.back().holders = state.outbox.back().targets;
+}
+
 void AlertLedger::watchQuorum(const AlertInput& input) {
   const MasterView& master = input.cluster.master;
   if (master.has_quorum) {
     without_quorum_since_.reset();
-    return resolve(input, kQuorumLost);
+    resolve(input, kQuorumLost);
+    if (master.loaded && !std::exchange(has_had_quorum_, true)) endQuorumAlertsOfOthers(input);
+    return;
   }
   if (!without_quorum_since_) without_quorum_since_ = input.now;
   if (input.now - *without_quorum_since_ >= (master.loaded ? kQuorumLostAfter : kFirstQuorumWithin))
@@ -456,7 +495,12 @@ void AlertLedger::raise(const AlertInput& input, const std::string& key,
     return std::ranges::count(open.notified, one) > 0;
   };
   if (!is_news) std::erase_if(targets, has_it);
-  if (targets.empty() && !is_new && !is_news) return;
+  if (targets.empty() && !is_new && !is_news) {
+    if (texts_refreshed_ == input.now)
+      open.message = withRemedyLines(condition.summary + condition.detail, condition.next)
+                         .substr(0, kLongestAlertText);
+    return;
+  }
   open.alert.text = condition.summary.substr(0, kLongestAlertText);
   Alert alert = open.alert;
   alert.text += condition.detail;

@@ -8,6 +8,9 @@
 
 namespace cctl::serve {
 
+// The key of the alert that a master reaches no quorum. Its IDs begin with it.
+constexpr char kQuorumLost[] = "quorum-lost";
+
 struct AlertInput {
   const ClusterSnapshot& cluster;  // not older than the events
   std::vector<ClusterEvent> events{};
@@ -53,6 +56,8 @@ class AlertLedger {
   void followProblems(const AlertInput& input);
   ClusterProblems alertingProblems(const AlertInput& input) const;
   void raiseProblem(const AlertInput& input, const ClusterProblem& problem);
+  void describeIncident(const std::string& key, const ClusterProblems& problems);
+  void endQuorumAlertsOfOthers(const AlertInput& input);
   bool hasPaged(const std::string& incident) const;
   void reportFailovers(const AlertInput& input, OpenAlert& outage);
   void followThresholds(const AlertInput& input, const HostView& host);
@@ -74,6 +79,9 @@ class AlertLedger {
   std::map<std::string, WallTime> flaps_until_;    // by incident, or else by the key of the alert
   std::map<std::string, WallTime> last_critical_;  // by the key of the alert
   std::optional<WallTime> without_quorum_since_;
+  bool has_had_quorum_ = false;
+  // When the texts of open alerts were last brought up to date. Each change costs a write.
+  WallTime texts_refreshed_{};
 };
 
 }  // namespace cctl::serve

@@ -1,12 +1,17 @@
 // Decides when one target gets its next message, and which alerts are in it. It does no I/O.
 //
-// A target that is unavailable gets nothing until its backoff has passed. A target that refuses a
-// message may object to just one alert. The alerts of that message are therefore retried apart from
-// new ones, in ever smaller groups, and with a backoff of their own.
+// Alerts are sent oldest first. A target that is unavailable gets nothing until its backoff has
+// passed. A target that refuses a message may be broken, or may object to just one alert:
+// 1. The message is halved until it has only the oldest alert, which is retried with a backoff.
+// 2. If that keeps failing, a later alert follows each refusal at once, as a probe. A broken target
+//    refuses the probe too, so it gets everything in order when it recovers.
+// 3. If the target accepts the probe, the oldest alert is isolated: it is retried apart from the
+//    others, with a backoff of its own.
 #pragma once
 
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -39,31 +44,43 @@ class AlertQueue {
   bool isRepeating() const { return sending_ == Lane::kRepeated; }
   // A single failure is no problem.
   bool keepsFailing() const { return failures_in_a_row_ >= 2; }
-  bool hasRefusedAlerts() const { return !refusals_.empty(); }
+  bool hasRefusedAlerts() const { return !isolated_.empty(); }
 
  private:
-  enum class Lane { kNew, kRefused, kRepeated };
+  enum class Lane { kInOrder, kProbe, kIsolated, kRepeated };
   struct Backoff {
     Millis not_before{0};
     Millis interval{0};
     void fail(Millis now);
   };
 
-  std::vector<Alert> leastRefused(std::vector<Alert> refused) const;
-  Backoff& backoffOf(Lane lane);
+  // The search for an alert that the target refuses. An accepted message ends it.
+  struct Search {
+    size_t group = kMostPerMessage;
+    std::set<std::string> known{};  // the IDs that were waiting at the last attempt
+    Backoff retries{};
+    Backoff early_retries{};  // for the sake of a new alert
+    int single_refusals = 0;
+    std::string suspect{};                // the ID of the oldest alert, while a probe is due
+    std::map<std::string, int> probes{};  // by ID
+  };
+
+  std::vector<Alert> takeProbe(const std::vector<Alert>& waiting);
+  std::vector<Alert> takeIsolated(std::vector<Alert> isolated);
+  void noteRefusal(Lane lane, const std::vector<Alert>& sent, const AlertDelivery& delivery,
+                   Millis now);
 
   std::optional<Lane> sending_;
-  Lane last_lane_ = Lane::kNew;
+  Lane last_lane_ = Lane::kInOrder;
   Millis repeat_every_{0};
   Millis between_messages_{0};
   std::optional<Millis> waiting_since_;  // of the oldest new alert
   Millis not_before_{0};
   Backoff outage_;
-  Backoff new_ones_;
-  Backoff retries_;
+  Backoff isolated_retries_;
   Backoff repetitions_;
-  std::map<std::string, int> refusals_;  // by the ID of the alert
-  size_t retry_group_ = kMostPerMessage;
+  Search search_;
+  std::map<std::string, int> isolated_;  // the number of refusals since, by ID
   int failures_in_a_row_ = 0;
 };
 

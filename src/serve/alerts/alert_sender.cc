@@ -239,10 +239,7 @@ size_t AlertSender::record(Source& source, const Message& message, const AlertDe
     target.name = targetName(rule);
     target.error = printable(delivery.sent.error().message, kLongestTargetError);
   }
-  const bool is_invalid = delivery.fault == AlertDelivery::Fault::kRejected &&
-                          message.alerts.size() == 1 && !is_repetition;
-  return is_invalid ? dropRejected(state, key, message.alerts.front().id)
-                    : dropExpired(state, key, now);
+  return dropExpired(state, key, now);
 }
 
 void AlertSender::refreshSecrets() {

@@ -134,9 +134,12 @@ std::string sourcesDigest(const Inventory& inventory) {
 
 std::string targetKey(const LeaderAlert& rule) {
   std::string text;
-  // Without the credentials, because the key is stored, and a new password is no new target.
-  if (const auto* webhook = std::get_if<WebhookTarget>(&rule.target))
-    text = splitWebhookUrl(webhook->url.text).url + webhook->routing_key.text;
+  // Without the password, because the key is stored, and a new password is no new target.
+  if (const auto* webhook = std::get_if<WebhookTarget>(&rule.target)) {
+    const Webhook parts = splitWebhookUrl(webhook->url.text);
+    text = parts.credentials.substr(0, parts.credentials.find(':')) + parts.url +
+           webhook->routing_key.text;
+  }
   if (const auto* exec = std::get_if<ExecTarget>(&rule.target)) text = dumpJson(exec->argv);
   if (const auto* email = std::get_if<EmailTarget>(&rule.target)) text = dumpJson(email->to);
   if (rule.on.contains(LeaderEvent::kHeartbeat)) text += " heartbeat";

@@ -1,10 +1,10 @@
 #include "serve/alerts/deliveries.h"
 
 #include <algorithm>
-#include <functional>
 #include <map>
 
 #include "base/text.h"
+#include "serve/alerts/incidents.h"
 
 namespace cctl::serve {
 namespace {
@@ -72,18 +72,27 @@ size_t dropMessagesAt(AlertState& state, const std::string& target,
   return positions.size();
 }
 
-size_t dropPastEventsIf(AlertState& state, const std::string& target,
-                        const std::function<bool(const Alert&)>& matches) {
-  std::vector<size_t> past = findPastEvents(state, target);
-  std::erase_if(past, [&](size_t position) { return !matches(state.outbox[position].alert); });
-  return dropMessagesAt(state, target, past);
+PendingAlert endOfAlert(Alert alert, const std::string& target, WallTime at) {
+  alert.resolved = true;
+  alert.at = at;
+  alert.lines.clear();
+  return {.alert = std::move(alert), .targets = {target}, .holders = {target}};
 }
 
-PendingAlert endOfEvent(Alert event, const std::string& target, WallTime at) {
-  event.resolved = true;
-  event.at = at;
-  event.lines.clear();
-  return {.alert = std::move(event), .targets = {target}, .holders = {target}, .not_before = at};
+// The warning incidents of the services whose critical alert the target has accepted, each with the
+// start of that alert.
+std::map<std::string, WallTime> findSupersededIncidents(const AlertState& state,
+                                                        const std::string& target) {
+  std::map<std::string, WallTime> incidents;
+  for (const auto& [key, open] : state.open)
+    if (open.alert.critical && open.accepted.contains(target) &&
+        open.incident == servingIncident(open.alert.service, true))
+      incidents.emplace(servingIncident(open.alert.service, false), open.alert.at);
+  return incidents;
+}
+
+const std::string& serviceOrHostOf(const Alert& alert) {
+  return alert.service.empty() ? alert.host : alert.service;
 }
 
 }  // namespace
@@ -92,8 +101,15 @@ void queueDifferences(AlertState& state, const std::string& target, WebhookKind 
   std::set<std::string> waiting;
   for (const PendingAlert& one : state.outbox)
     if (listsTarget(one.targets, target)) waiting.insert(one.alert.id);
-  for (const auto& [key, open] : state.open) {
+  const std::map<std::string, WallTime> superseded = findSupersededIncidents(state, target);
+  for (auto& [key, open] : state.open) {
     if (!listsTarget(open.notified, target) || waiting.contains(open.alert.id)) continue;
+    if (isPager(kind) && !open.alert.critical && superseded.contains(open.incident)) {
+      if (open.accepted.erase(target) > 0)
+        state.outbox.push_back(
+            endOfAlert(open.alert, target, std::max(open.alert.at, superseded.at(open.incident))));
+      continue;
+    }
     const auto accepted = open.accepted.find(target);
     // PagerDuty cannot lower the severity of an open alert.
     const bool follows_severity =
@@ -108,16 +124,21 @@ std::vector<Alert> waitingFor(const AlertState& state, const std::string& target
                               WallTime now) {
   const std::vector<size_t> past = findPastEvents(state, target);
   std::set<std::string> current;  // by ID, so that the messages of one alert keep their order
+  std::set<std::string> subjects;
   std::vector<Alert> waiting;
   for (size_t i = 0; i < state.outbox.size(); ++i) {
     const PendingAlert& one = state.outbox[i];
     if (!listsTarget(one.targets, target) || one.not_before > now) continue;
     waiting.push_back(one.alert);
-    if (!std::ranges::binary_search(past, i)) current.insert(one.alert.id);
+    if (std::ranges::binary_search(past, i)) continue;
+    current.insert(one.alert.id);
+    subjects.insert(serviceOrHostOf(one.alert));
   }
   if (waiting.size() > backlog)
-    std::stable_partition(waiting.begin(), waiting.end(),
-                          [&](const Alert& one) { return current.contains(one.id); });
+    std::stable_partition(waiting.begin(), waiting.end(), [&](const Alert& one) {
+      return current.contains(one.id) ||
+             (!one.isOneTimeEvent() && subjects.contains(serviceOrHostOf(one)));
+    });
   return waiting;
 }
 
@@ -145,22 +166,23 @@ void noteAccepted(AlertState& state, const std::string& target, WebhookKind kind
     for (PendingAlert& end : state.outbox)
       if (end.alert.resolved && end.alert.id == alert.id && !listsTarget(end.holders, target))
         end.holders.push_back(target);
-    if (kind == WebhookKind::kPagerDuty && alert.isOneTimeEvent())
-      state.outbox.push_back(endOfEvent(alert, target, now + kEventLasts));
+    if (kind == WebhookKind::kPagerDuty && alert.isOneTimeEvent()) {
+      state.outbox.push_back(endOfAlert(alert, target, now + kEventLasts));
+      state.outbox.back().not_before = now + kEventLasts;
+    }
   }
   removeFinishedMessages(state);
-}
-
-size_t dropRejected(AlertState& state, const std::string& target, const std::string& id) {
-  return dropPastEventsIf(state, target, [&](const Alert& one) { return one.id == id; });
 }
 
 size_t dropExpired(AlertState& state, const std::string& target, WallTime now) {
   const auto failing = state.failing.find(target);
   if (failing == state.failing.end() || now - failing->second.since < kKeepPastEventsFor) return 0;
-  return dropPastEventsIf(state, target, [&](const Alert& one) {
-    return now - one.at >= (one.resolved ? kKeepUnneededEndsFor : kKeepPastEventsFor);
+  std::vector<size_t> past = findPastEvents(state, target);
+  std::erase_if(past, [&](size_t position) {
+    const Alert& one = state.outbox[position].alert;
+    return now - one.at < (one.resolved ? kKeepUnneededEndsFor : kKeepPastEventsFor);
   });
+  return dropMessagesAt(state, target, past);
 }
 
 size_t limitPastEvents(AlertState& state, size_t most) {

@@ -18,10 +18,12 @@ namespace cctl::serve {
 // After this time, a pager's alert of a one-time event ends.
 constexpr Millis kEventLasts{300'000};
 
-// Queues each open alert that the target lacks. A pager also gets a change of severity.
+// Queues each open alert that the target lacks. A pager also gets a change of severity, and
+// the end of a service's warning for as long as it has the critical alert of that service.
 void queueDifferences(AlertState& state, const std::string& target, WebhookKind kind);
 
-// The target's messages, oldest first. Past events come last if more than `backlog` wait.
+// The target's messages, oldest first. If more than `backlog` wait, past events come last, except
+// an ended alert whose service or host has a current message: its end must not be the last word.
 std::vector<Alert> waitingFor(const AlertState& state, const std::string& target, size_t backlog,
                               WallTime now);
 // The open alerts as the target has accepted them.
@@ -31,8 +33,6 @@ void noteAccepted(AlertState& state, const std::string& target, WebhookKind kind
                   const std::vector<Alert>& alerts, WallTime now);
 
 // These return how many past events they have dropped.
-// Those with this ID, which the target will never accept.
-size_t dropRejected(AlertState& state, const std::string& target, const std::string& id);
 // Old ones, if the target has been failing for long.
 size_t dropExpired(AlertState& state, const std::string& target, WallTime now);
 // All but the newest `most` of each target.

@@ -5,6 +5,7 @@
 
 #include "base/digest.h"
 #include "model/core/utf8.h"
+#include "serve/alerts/alert_ledger.h"
 #include "serve/alerts/deliveries.h"
 
 namespace cctl::serve {
@@ -56,7 +57,9 @@ Json alertmanagerMessage(const std::string& cluster, std::span<const Alert> aler
 
 Json pagerDutyEvent(const std::string& cluster, const std::string& routing_key,
                     const Alert& alert) {
-  const std::string key = fmt::format("{}/{}", cluster, alert.id);
+  // No master can store its alert of a lost quorum, so all use one key, which any can resolve.
+  const std::string key =
+      fmt::format("{}/{}", cluster, alert.id.starts_with(kQuorumLost) ? kQuorumLost : alert.id);
   Json event = {{"routing_key", routing_key},
                 {"event_action", alert.resolved ? "resolve" : "trigger"},
                 {"dedup_key", key.size() <= kLongestDedupKey ? key : sha256Hex(key)}};

@@ -33,6 +33,17 @@ bool isOfOneTimeEvent(const std::string& id) {
          id.starts_with("failover-failed/") || id.starts_with("undelivered/");
 }
 
+// Whether this is the warning of a service whose critical alert the target should have.
+bool isBesideCriticalAlert(const Json& open, const Json& all, const std::string& target) {
+  const std::string service = open.at("alert").value("service", "");
+  if (open.value("critical", false) || open.value("incident", "") != service + " warning")
+    return false;
+  return std::any_of(all.begin(), all.end(), [&](const Json& other) {
+    return other.value("critical", false) && other.value("incident", "") == service + " critical" &&
+           other.value("notified", std::set<std::string>()).contains(target);
+  });
+}
+
 }  // namespace
 
 bool& schedulesHaveReceivers() {
@@ -124,14 +135,17 @@ Violations Receivers::findDisagreement() const {
       const auto notified = open.value("notified", std::set<std::string>());
       std::string id = open.at("alert").at("id");
       if (name == "alertmanager") id += open.value("critical", false) ? " critical" : " warning";
+      if (name != "chat" && isBesideCriticalAlert(open, state.at("open"), serve::targetKey(rule)))
+        continue;
       if (notified.contains(serve::targetKey(rule))) wanted.insert(id);
     }
     std::set<std::string> held;
     if (receivers_.contains(name))
       for (const auto& [id, until] : receivers_.at(name).open)
-        // Only the master that has reported a lost quorum can end that alert.
+        // Only the master that has reported a lost quorum can end that alert, except in PagerDuty.
         if (until > cluster_.world.wall() && !isOfOneTimeEvent(id) &&
-            !(id.starts_with("quorum-lost") && cluster_.wasLogged("EVENT restart-master")))
+            !(name != "pagerduty" && id.starts_with("quorum-lost") &&
+              cluster_.wasLogged("EVENT restart-master")))
           held.insert(id);
     std::erase_if(wanted, isOfOneTimeEvent);
     if (held != wanted)

@@ -65,7 +65,7 @@ TEST_CASE_FIXTURE(OneTarget, "delivery: an open alert outlasts an outage, and a 
     event("crash");
     refuseAll(fault);
     run(1h);
-    CHECK(attempts < 80);
+    CHECK(attempts < 140);
     refuses = nullptr;
     run(10min);
     std::ranges::sort(got);
@@ -96,10 +96,80 @@ TEST_CASE_FIXTURE(OneTarget, "delivery: an alert that is refused for good blocks
   open("later");
   run(3s);
   CHECK(got.back() == "later");
-  CHECK(dropRejected(state, kTarget, "a poison") == 0);
   refuses = nullptr;
   run(61s);
   CHECK(got == Texts{"b", "c", "later", "a poison"});
+}
+
+TEST_CASE_FIXTURE(OneTarget, "delivery: a target that recovers gets everything in order") {
+  for (const Fault fault : {Fault::kUnavailable, Fault::kFailed, Fault::kRejected})
+    for (Millis outage = 1s; outage < 3min; outage += 7s) {
+      *static_cast<OneTarget*>(this) = {};
+      refuseAll(fault);
+      for (const char* id : {"a", "b", "c"}) {
+        event(id);
+        run(outage);
+      }
+      // A recovery between a refusal and its probe cannot be told from a refusal of one alert.
+      for (int before = -1; std::exchange(before, attempts) != attempts;) run(250ms);
+      refuses = nullptr;
+      event("d");
+      run(2min);
+      CHECK(got == Texts{"a", "b", "c", "d"});
+    }
+}
+
+TEST_CASE_FIXTURE(OneTarget,
+                  "delivery: many rejected events block no alert, and are dropped late") {
+  refuses = [](const Alert& one) { return one.event == "crash"; };
+  refusal.fault = Fault::kRejected;
+  for (int i = 0; i < 20; ++i) event(std::to_string(i));
+  run(5min);
+  open("down");
+  run(3s);
+  CHECK(got == Texts{"down"});
+  CHECK(state.outbox.size() == 20);
+  run(7min);
+  CHECK(state.outbox.empty());
+  CHECK(got.back().starts_with("20 alerts could not be sent"));
+}
+
+TEST_CASE_FIXTURE(OneTarget, "delivery: in a backlog, an old end stays before the next outage") {
+  for (int i = 0; i < 60; ++i) event(std::to_string(i));
+  for (const bool resolved : {false, true})
+    state.outbox.push_back(
+        {{.id = "old", .event = "problem", .text = "old", .resolved = resolved}, {kTarget}});
+  open("down");
+  run(2s);
+  got.resize(3);
+  CHECK(got == Texts{"old", "end of old", "down"});
+}
+
+TEST_CASE_FIXTURE(OneTarget, "delivery: a pager has no warning beside the critical alert") {
+  for (const WebhookKind one :
+       {WebhookKind::kSlack, WebhookKind::kPagerDuty, WebhookKind::kAlertmanager}) {
+    *static_cast<OneTarget*>(this) = {.kind = one};
+    for (const std::string severity : {"warning", "critical"}) {
+      open(severity);
+      state.open.at(severity).alert.service = "web";
+      state.open.at(severity).alert.critical = severity == "critical";
+      state.open.at(severity).incident = "web " + severity;
+      run(1min);
+    }
+    CHECK(acceptedBy(state, kTarget).size() == (isPager(one) ? 1 : 2));
+    state.open.erase("critical");
+    run(1min);
+    CHECK(got == (isPager(one) ? Texts{"warning", "critical", "end of warning", "warning"}
+                               : Texts{"warning", "critical"}));
+  }
+}
+
+TEST_CASE("delivery: the user name tells two webhooks apart, and the password does not") {
+  const auto key = [](const char* url) {
+    return targetKey({.target = WebhookTarget{.url = {url, {}}}});
+  };
+  CHECK(key("http://a:x@pager.test/") != key("http://b:x@pager.test/"));
+  CHECK(key("http://a:x@pager.test/") == key("http://a:y@pager.test/"));
 }
 
 TEST_CASE_FIXTURE(OneTarget, "delivery: an open alert overtakes a backlog of events") {

@@ -5,6 +5,7 @@
 #include "serve/alerts/alert_messages.h"
 #include "serve/alerts/alert_targets.h"
 #include "serve/alerts/deploy_events.h"
+#include "serve/alerts/pager_messages.h"
 #include "unit/serve/fake_cluster.h"
 
 namespace cctl::serve {
@@ -110,6 +111,46 @@ TEST_CASE_FIXTURE(AlertWorld, "alerts: a promised failover that fails is correct
   CHECK(sent[1].id == sent[0].id);
   CHECK(sent[1].text.find("web/1: failover has failed, and is being retried: no room") !=
         std::string::npos);
+}
+
+TEST_CASE_FIXTURE(AlertWorld, "alerts: a failed failover that completes is corrected once") {
+  cluster.setHostState("host2", HostState::kDown);
+  cluster.model().updateObstacles([](ops::Obstacles& all) {
+    all = {{.service = "web", .index = 1, .host = "host2", .why = "no room"}};
+  });
+  CHECK(turn() == Messages{"host-down"});
+  cluster.model().updateObstacles([](ops::Obstacles& all) { all.clear(); });
+  CHECK(after(10).empty());
+  CHECK(ledger.state.open.at("host-down/host2").message.find("has failed") == std::string::npos);
+  cluster.changeService("web", [](ServiceView& web) { web.desired.placement[1] = "host3"; });
+  CHECK(after(30) == Messages{"failover", "host-down"});
+  CHECK(sent.back().id == sent.front().id);
+  CHECK(sent.back().text.find("has failed") == std::string::npos);
+}
+
+TEST_CASE_FIXTURE(AlertWorld, "alerts: the text of a service's alert follows its problems") {
+  pageForProblems();
+  cluster.setState("web", 0, protocol::InstanceState::kFailed);
+  REQUIRE(after(15) == Messages{"problem"});
+  cluster.setState("web", 0, protocol::InstanceState::kReady);
+  cluster.setState("web", 1, protocol::InstanceState::kFailed);
+  CHECK(after(15).empty());
+  REQUIRE(ledger.state.open.size() == 1);
+  CHECK(ledger.state.open.begin()->second.lastMessage().text.starts_with("web/1"));
+}
+
+TEST_CASE_FIXTURE(AlertWorld, "alerts: a restarted master ends PagerDuty's lost quorum") {
+  Inventory inventory = *cluster.model().inventory();
+  inventory.leader_alerts.front().target =
+      WebhookTarget{.url = {"http://pager.test/", {}}, .routing_key = {"key", {}}};
+  cluster.model().setInventory(std::make_shared<const Inventory>(inventory));
+  changeMaster([](MasterView& master) { master.has_quorum = master.leads = false; });
+  REQUIRE(after(20) == Messages{"quorum-at-risk"});
+  ledger = {};
+  changeMaster([](MasterView& master) { master.has_quorum = master.loaded = true; });
+  REQUIRE(after(20) == Messages{"resolved quorum-at-risk"});
+  CHECK(pagerDutyEvent("prod", "key", sent[0])["dedup_key"] ==
+        pagerDutyEvent("prod", "key", sent[1])["dedup_key"]);
 }
 
 TEST_CASE_FIXTURE(AlertWorld, "alerts: the first message of a crash loop has its severity") {
