@@ -360,9 +360,10 @@ Remedies forLostHost(const ServiceFacts& facts, const HostName& host) {
     if (has_data && step.loss.empty())
       step = givingUp(step, isOfReplicaSet(facts) ? "" : kWhatIsLost);
     if (is_pinned)
-      step.do_first = fmt::format(
-          "replace {} in {}", host,
-          name.str() == kIngressService ? "`ingress.hosts`" : "the `place` of " + name.str());
+      step.do_first = fmt::format("replace {} in {}", host,
+                                  name.str() == kIngressService  ? "`ingress.hosts`"
+                                  : name.str() == kConsulService ? "`consul.hosts`"
+                                                                 : "the `place` of " + name.str());
     if (isOfReplicaSet(facts))
       step.do_first = kWhilePrimaryExists + (is_pinned ? ", " + step.do_first : "");
   }

@@ -114,6 +114,18 @@ Result<ConsulQuery> agentQueryOf(const std::string& target) {
   return parseConsulQuery("/" + target.substr(std::min(target.find('?'), target.size())));
 }
 
+// Only the shim follows a primary. While it hangs, the last one may have become a standby.
+Result<void> requireCurrentRoles(const LocalNaming& naming, const ServiceName& service,
+                                 const CatalogMembers& members, const CancelToken& gone) {
+  if (members.empty() || members.front().endpoint.primary_probe.empty()) return {};
+  const Deadline for_new_shim = Deadline::in(Millis(2'000));
+  while (!naming.instancesHere(service, gone))
+    if (for_new_shim.passed() || !pauseFor(Millis(50), gone))
+      return fail(Code::kRefused, "the primary of {} is unknown: this host's shim does not answer",
+                  service);
+  return {};
+}
+
 void awaitAnyToken(std::initializer_list<const CancelToken*> tokens, Deadline deadline) {
   std::vector<pollfd> fds;
   for (const CancelToken* token : tokens) fds.push_back({token->fd(), POLLIN, 0});
@@ -276,6 +288,7 @@ Result<http::Response> ConsulAgent::queryCatalog(const http::Request& request,
     const auto settings = config();
     const ServiceName service = resolveConsulName(settings->names, name).service;
     const auto watch = parseServiceName(service.str()) ? naming_.watch(service, gone) : nullptr;
+    if (watch) CCTL_CHECK(requireCurrentRoles(naming_, service, naming_.membersOf(*watch), gone));
     const auto changed = (watch ? watch->changed : naming_.allChanged()).next();
     bool is_known = name.empty();
     auto [index, body] = index_.answer(key, [&] {

@@ -96,8 +96,10 @@ std::vector<Catalog::Instance> Catalog::instancesOf(const std::string& name) con
     Endpoint& endpoint = one.endpoint;
     const std::string port = consulPortName(target, endpoint.ports);
     if (!port.empty()) one.port = endpoint.ports.at(port);
-    if (!endpoint.primary_probe.empty())
+    if (!endpoint.primary_probe.empty()) {
+      std::erase(one.tags, member.is_primary ? kReplicaTag : kPrimaryTag);
       one.tags.emplace_back(member.is_primary ? kPrimaryTag : kReplicaTag);
+    }
     // As for links, the primary's own answer counts, and not its published state.
     if (listing_ == Listing::kUsable && member.is_primary) endpoint.state = EndpointState::kReady;
     const bool is_listed = listing_ == Listing::kUsable

@@ -24,7 +24,8 @@ const char* failureText(EndpointResult result) {
 
 bool WitnessRounds::Testimony::counts() const {
   if (result == EndpointResult::kFailed) return passed_replica == Tried::kReplica;
-  return result == EndpointResult::kNoAnswer || (result && passed_replica);
+  if (result == EndpointResult::kNoAnswer) return !replica_is_as_slow;
+  return result && passed_replica;
 }
 
 bool WitnessRounds::isDue(Millis now) const {
@@ -57,6 +58,8 @@ void WitnessRounds::onReply(int round, const HostName& witness, Tried tried,
     testimony.result = result;
   else if (result == EndpointResult::kPassed)
     testimony.passed_replica = tried;
+  else
+    testimony.replica_is_as_slow = result == EndpointResult::kNoAnswer;
   if (--found->second.awaited == 0) end(open_.extract(found).mapped(), now);
 }
 

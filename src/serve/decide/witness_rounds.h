@@ -5,7 +5,7 @@
 // port does, so a witness's failure counts only in two cases:
 //
 // - The same witness has passed a replica on a third host in the same round.
-// - Its connection was accepted, and the check got no answer.
+// - Its connection was accepted, and the check got no answer, unless the replica gave none either.
 //
 // The instance is lost after three rounds in a row in which a failure counts. One pass ends that.
 #pragma once
@@ -44,6 +44,7 @@ class WitnessRounds {
   struct Testimony {
     std::optional<protocol::EndpointResult> result{};
     std::optional<Tried> passed_replica{};
+    bool replica_is_as_slow = false;
 
     bool counts() const;
   };

@@ -34,7 +34,12 @@ struct AgentFixture {
     Endpoint portless = ready;
     portless.instance.service = ServiceName("worker");
     portless.ports.clear();
-    const Json services{{"geo", toJson(ServiceEndpoints{1, {ready, draining}})},
+    Endpoint member = ready;
+    member.instance.service = ServiceName("db");
+    member.primary_probe = "main:/primary";
+    member.state = EndpointState::kUnhealthy;
+    const Json services{{"db", toJson(ServiceEndpoints{1, {member}})},
+                        {"geo", toJson(ServiceEndpoints{1, {ready, draining}})},
                         {"worker", toJson(ServiceEndpoints{1, {portless}})}};
     REQUIRE(makeDirs(paths::registryDir(root.path())));
     REQUIRE(replaceFile(paths::registryFile(root.path()), dumpJson({{"services", services}})));
@@ -59,6 +64,7 @@ TEST_CASE_FIXTURE(AgentFixture, "consul agent: it lists what is usable, also wit
   REQUIRE(found.size() == 1);
   CHECK(found[0]["Service"]["Port"] == 80);
   CHECK(get("catalog/service/geo-admin")[0]["ServicePort"] == 81);
+  CHECK(call("GET", "health/service/db").status == 500);  // only the shim knows the primary
   CHECK(get("health/checks/geo").size() == 1);
   CHECK(get("health/service/No_Such_Name").empty());
   CHECK(get("catalog/services") == Json::parse(R"({"geo": ["blue"], "geo-admin": []})"));

@@ -34,6 +34,7 @@ TEST_CASE("witnesses: a failure counts only if no firewall explains it") {
   CHECK(finding(kNoConnection, kPassed, Tried::kReplica) == Finding::kLost);
   CHECK(finding(kNoConnection, kNoConnection, Tried::kReplica) == Finding::kUnverified);
   CHECK(finding(kNoAnswer, kNoConnection, Tried::kReplica) == Finding::kLost);
+  CHECK(finding(kNoAnswer, kNoAnswer, Tried::kReplica) == Finding::kUnverified);
   CHECK(finding(kFailed, kPassed, Tried::kReplica) == Finding::kLost);
   CHECK(finding(kFailed, kFailed, Tried::kReplica) == Finding::kUnverified);
   CHECK(finding(kFailed, kPassed, Tried::kReplicaOfOtherVersion) == Finding::kUnverified);
