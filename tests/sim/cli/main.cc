@@ -12,6 +12,7 @@
 
 #include "base/file.h"
 #include "protocol/features.h"
+#include "protocol/runs.h"
 #include "sim/cli/scheduler.h"
 #include "sim/ops/serving_sweep.h"
 

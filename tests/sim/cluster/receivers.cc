@@ -95,7 +95,7 @@ void Receivers::accept(const std::string& name, const Json& message, bool is_ans
 
 serve::AlertDelivery Receivers::receive(const LeaderAlert& rule,
                                         const std::vector<serve::Alert>& alerts) {
-  using Fault = serve::AlertDelivery::Fault;
+  using Refusal = serve::AlertDelivery::Fault;
   const std::string name = std::ranges::find_if(receiverRules(), [&](const auto& one) {
                              return serve::targetKey(one.second) == serve::targetKey(rule);
                            })->first;
@@ -120,9 +120,9 @@ serve::AlertDelivery Receivers::receive(const LeaderAlert& rule,
   if (failure.empty() || cluster_.mutant.ignores_refused_alerts) return {.count = post.count};
   return {.sent = cctl::fail(Code::kFailed, "{}", failure),
           .count = post.count,
-          .fault = failure == "broken"    ? Fault::kFailed
-                   : failure == "invalid" ? Fault::kRejected
-                                          : Fault::kUnavailable,
+          .fault = failure == "broken"    ? Refusal::kFailed
+                   : failure == "invalid" ? Refusal::kRejected
+                                          : Refusal::kUnavailable,
           .retry_after = failure == "busy" ? kReceiverAsksForPause : Millis(0)};
 }
 

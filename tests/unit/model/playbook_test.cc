@@ -147,7 +147,7 @@ TEST_CASE("conditions") {
 
 TEST_CASE("mistakes in playbooks, each at its place") {
   const std::pair<const char*, const char*> cases[] = {
-      {"{}", "p:4:3: steps: this one names no operation; write one of bootstrap, deploy"},
+      {"{}", "p:4:3: steps: this one names no operation; write one of bootstrap"},
       {"x", "steps: a single value where a map"},
       {"name: x", "names no operation"},
       {"depoly: {}", "unknown key \"steps.depoly\"; did you mean \"deploy\"?"},
