@@ -188,8 +188,8 @@ void Links::update() {
   if (!synced || recheck) recheck_ = host_.loop.after(kLinkRecheck, [this] { update(); });
 }
 
-// Forwards the links of generations and runs, and closes those that are not even reserved. Returns
-// whether a run or a reservation keeps one open.
+// Forwards the links of generations and runs, and closes those that nobody uses or has reserved.
+// Returns whether a run or a reservation keeps one open.
 bool Links::selectForwarded() {
   const std::vector<protocol::Link> links = supervisor_.linksInUse();
   const std::map<int, protocol::Link> in_use = mergeLinks(links);
