@@ -33,27 +33,16 @@ EarlyPublisher::EarlyPublisher(const Execution& run, const Progress& progress)
     : run_(run), progress_(progress), operation_(run.operation) {}
 
 void EarlyPublisher::add(const InstanceId& id, const Running& running) {
-  const std::lock_guard lock(mutex_);
+  std::unique_lock lock(mutex_);
   waiting_[id] = running;
-}
-
-void EarlyPublisher::close() {
-  const std::lock_guard lock(mutex_);
-  is_closed_ = true;
-}
-
-void EarlyPublisher::publishAll() {
-  constexpr Millis kCheckEvery{50};
-  while (!result_.error) {
-    std::unique_lock lock(mutex_);
+  if (std::exchange(is_publishing_, true)) return;
+  while (!waiting_.empty()) {
     std::map<InstanceId, Running> ready = std::exchange(waiting_, {});
-    if (ready.empty() && is_closed_) return;
     lock.unlock();
-    if (ready.empty())
-      (void)operation_.runtime().sleep(kCheckEvery, nullptr);
-    else if (!operation_.isCancelled())
-      publish(std::move(ready));
+    if (!result_.error && !operation_.isCancelled()) publish(std::move(ready));
+    lock.lock();
   }
+  is_publishing_ = false;
 }
 
 // The instances were down, so a dependent service that fails with them is no reason to undo them.

@@ -17,12 +17,9 @@ class EarlyPublisher {
   // It works with a copy of the operation, which the starts read meanwhile.
   EarlyPublisher(const Execution& run, const Progress& progress);
 
-  // Any thread may call these two.
+  // Publishes the instance. Any thread may call it. If another one is publishing, it returns at
+  // once, and that thread publishes this instance next.
   void add(const InstanceId& id, const Running& running);
-  void close();
-
-  // Publishes what is added, until it is closed.
-  void publishAll();
   // Afterwards: adds what it has done to the result of the starts.
   void finish(StepResult& result);
 
@@ -36,7 +33,7 @@ class EarlyPublisher {
 
   std::mutex mutex_;  // guards what follows
   std::map<InstanceId, Running> waiting_;
-  bool is_closed_ = false;
+  bool is_publishing_ = false;
 };
 
 }  // namespace cctl::ops

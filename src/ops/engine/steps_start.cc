@@ -229,22 +229,14 @@ StepResult perform(const Execution& run, const StartStep& step, const Progress& 
   const std::vector<std::vector<size_t>> lanes = lanesOf(run.operation, step);
   std::vector<Attempt> attempts(step.items.size());
   std::optional<EarlyPublisher> publisher;
-  const auto start_all = [&] {
-    run.operation.runtime().forEach(lanes.size(), run.operation.fleet.forks(), [&](size_t lane) {
-      for (const size_t i : lanes[lane]) {
-        attempts[i] = startOnFreePorts(run, step.items[i], *endpoints, step.in_handover, progress);
-        if (publisher && !attempts[i].failure)
-          publisher->add(step.items[i].instance, *attempts[i].running);
-      }
-    });
-    if (publisher) publisher->close();
-  };
-  if (step.publishes) {
-    publisher.emplace(run, progress);
-    runTogether(run.operation, {start_all, [&] { publisher->publishAll(); }});
-  } else {
-    start_all();
-  }
+  if (step.publishes) publisher.emplace(run, progress);
+  run.operation.runtime().forEach(lanes.size(), run.operation.fleet.forks(), [&](size_t lane) {
+    for (const size_t i : lanes[lane]) {
+      attempts[i] = startOnFreePorts(run, step.items[i], *endpoints, step.in_handover, progress);
+      if (publisher && !attempts[i].failure)
+        publisher->add(step.items[i].instance, *attempts[i].running);
+    }
+  });
   StepResult result;
   std::map<std::string, std::set<HostName>> hosts_by_limit;
   std::map<InstanceId, Running> ready;
