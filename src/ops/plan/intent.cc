@@ -212,8 +212,8 @@ PlanInput planInputOf(const Snapshot& snapshot, const Intent& intent) {
 
 bool isRecovery(const Snapshot& snapshot, const Intent& intent) {
   const Manifest& manifest = intent.manifest();
-  if (intent.stateful || manifest.stateful || manifest.isJob() || intent.canary_only ||
-      !intent.limits.roll_back || !intent.handovers.empty() ||
+  if (intent.stateful || manifest.stateful || manifest.isGuest() || manifest.isJob() ||
+      intent.canary_only || !intent.limits.roll_back || !intent.handovers.empty() ||
       std::ranges::any_of(snapshot.generations(), &ObservedInstance::stateful))
     return false;
   if (intent.action != Action::kDeploy) return intent.only_adds;

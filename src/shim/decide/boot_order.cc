@@ -5,10 +5,12 @@
 namespace cctl::shim {
 namespace {
 
-// A boot resets the backoff, so any memory of it shows a failure since then.
+// A boot resets the backoff, so any memory of it shows a failure since then. A first start also
+// passes through kClearing, if `pre_start` has left a process behind.
 bool isOnFirstStart(const BootingInstance& one) {
   const Phase phase = one.state.phase;
-  return (phase == Phase::kPreparing || phase == Phase::kPreStart || phase == Phase::kStarting) &&
+  return (phase == Phase::kPreparing || phase == Phase::kPreStart || phase == Phase::kClearing ||
+          phase == Phase::kStarting) &&
          one.record.backoff == BackoffMemory{} && !one.spec.schedule && !one.lacks_data;
 }
 

@@ -141,7 +141,8 @@ class Sudoku(unittest.TestCase):
         sudoku_front.add_releases(c)
         for service in SOLVER, WEB:
             c.run("deploy", service, "1.0.0")
-        c.edit(SOLVER, "run: [", """run: [/bin/sh, -c, 'test ! -e /etc/poison && exec "$0" "$@"', """)
+        c.edit(SOLVER, "run: [bin/", """run: [/bin/sh, -c, 'test ! -e /etc/poison && exec "$0" "$@"', bin/""")
+        c.edit(SOLVER, "bin/sudoku-solver,", '"{{release_dir}}/bin/sudoku-solver",')
         c.edit(SOLVER, "batch: 1,", "batch: 1, observe: 0s,")
         c.run("deploy", SOLVER, "1.1.0")
         for host in 1, 2, 3:
