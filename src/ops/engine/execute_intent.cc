@@ -18,8 +18,6 @@
 #include "ops/runs/deploy_hooks.h"
 #include "ops/runs/work_in_progress.h"
 #include "ops/secrets/value_keepers.h"
-#include "ops/serving/availability.h"
-#include "ops/serving/serving.h"
 #include "ops/serving_checks/full_hosts.h"
 #include "ops/serving_checks/replica_set.h"
 
@@ -74,8 +72,12 @@ Result<void> compareInstances(Operation& operation, const Intent& intent,
 // first would still lose them. checkMayLeaveOut() refuses a rollout that may not go on without it.
 // One that stops nothing first has nothing to lose, and so simply tries.
 void leaveOutFullHosts(Operation& operation, Planned& planned) {
+  const auto stops_first = [](const Wave& wave) {
+    return std::ranges::any_of(wave.steps, isStepOf<StartStep>) &&
+           !isStepOf<StartStep>(wave.steps.front());
+  };
   if (!planned.plan.is_recovery && !planned.intent.skips_unfit &&
-      !findDeepestDip(planned.plan, findServing(planned.snapshot)))
+      std::ranges::none_of(planned.plan.waves, stops_first))
     return;
   const HostErrors full = findFullHosts(operation, planned.snapshot, hostsToChange(planned));
   if (!full.empty() && hasOtherHost(planned.intent, planned.snapshot.desired, full))

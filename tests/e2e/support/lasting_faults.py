@@ -176,6 +176,9 @@ upgrade: {{{self.story.upgrade}, observe: 1s, drain: 1s}}
         self.set_up()
         self.strike()
         wish, goal = self.first_command()
+        worker_has_no_room = (story.kind, story.trouble, self.hosts[story.victim]) == ("application", "full disk", 3)
+        if worker_has_no_room and story.wish == "hotfix":
+            goal = None  # the worker has no other host, so no good host can take a new release of it
         good_hosts = {host for index, host in self.hosts.items() if index != story.victim}
         must_be_quick = (goal and story.outage == "everywhere" and "stateful" not in KINDS[story.kind]
                          and story.trouble != "dead host" and not story.has_bad_target
