@@ -189,7 +189,7 @@ std::string nextStepText(const ops::DeployRequest& request, const ops::DeployOut
   if (first.unreachable) return fmt::format("next: clusterctl doctor --limit {}\n", first.host);
   if (first.cause.code == Code::kNoSpace && outcome.plan.is_recovery)
     return fmt::format("next: make room on {}{}\n", first.host,
-                       outcome.error ? "" : ", and then run 'clusterctl sync'");
+                       outcome.error ? "" : "; 'clusterctl sync' then says how to finish");
   // A new instance that failed is removed with its log. The evidence has a copy.
   const bool has_log = std::ranges::any_of(
       outcome.planned.observed,

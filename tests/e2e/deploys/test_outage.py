@@ -2,6 +2,7 @@
 
 import json
 import os
+import re
 import shutil
 import subprocess
 import unittest
@@ -158,7 +159,7 @@ class Sudoku(unittest.TestCase):
         self.assertEqual((result["ok"], result["failed"]), (20, 0), result)
 
         c.bed.exec(3, "rm", "/opt/clusterctl/filler")
-        c.run("sync")
+        c.run(*re.search(r"to finish, run 'clusterctl ([^']+)'", c.run("sync").stderr)[1].split())
         self.assertEqual([one["version"] for one in c.endpoints(SOLVER)], ["1.0.0"] * 3)
 
 
