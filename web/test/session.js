@@ -143,7 +143,7 @@ const STEPS = {
     await checkMarkupIsText(card("All hosts"));
     await appears("Memory reserved", card("All hosts"));
     await appears(/room to lose any one host|Not every host can be lost/);
-    await card("All hosts").getByRole("link", { name: "host1", exact: true }).click();
+    await link("host1", card("All hosts")).click();
     await page.getByRole("img", { name: "Memory in the last hour" }).waitFor();
     await appears(/version 1.0.0/, card("Logs"));
     await checkAccessibility();
