@@ -20,13 +20,13 @@ exit 1;
 """
 
 
-def deploy_both_versions(hosts: Cluster, service: str, count: int) -> None:
-    fleet = Services(hosts, 0)
-    fleet.set_level(1)
+def deploy_both_versions(fleet: Services, service: str, count: int) -> None:
     fleet.set_count(service, count)
+    with open(fleet.hosts.directory / f"inventory/services/{service}.yaml", "a") as manifest:
+        manifest.write("upgrade: {batch: 100%, observe: 0s}\n")
     for version, program in ("1", GOOD), ("2", BAD):
         fleet.add_release(service, program, version)
-        hosts.output("deploy", service, version)
+        fleet.hosts.output("deploy", service, version)
 
 
 def await_crashes(hosts: Cluster) -> None:
@@ -55,8 +55,10 @@ def seconds_until_serving(hosts: Cluster, service: str, count: int) -> float:
 def run(options: Options) -> list[Figure]:
     size = 2 if options.quick else 6
     with cluster(options, size) as hosts:
+        fleet = Services(hosts, 0)
+        fleet.set_level(1)
         for service, count in ("one", 1), ("many", 2 * size), ("hanging", 2 * size):
-            deploy_both_versions(hosts, service, count)
+            deploy_both_versions(fleet, service, count)
         for number in range(1, size + 1):
             hosts.testbed("exec", str(number), "touch /run/outage")
         await_crashes(hosts)
