@@ -68,9 +68,10 @@ Result<void> compareInstances(Operation& operation, const Intent& intent,
               compared.error().message, coming.front());
 }
 
-// A full host usually has the earlier release, so no push has failed there. Stopping its instances
-// first would still lose them. checkMayLeaveOut() refuses a rollout that may not go on without it.
-// One that stops nothing first has nothing to lose, and so simply tries.
+// Plans again without the hosts that have less than 1 MiB free. Such a host usually has the earlier
+// release, so no push has failed there, but an instance that stops could not start again.
+// checkMayLeaveOut() then refuses a rollout that may not go on without the host. A rollout that
+// stops nothing first cannot lose an instance, and so is simply tried.
 void leaveOutFullHosts(Operation& operation, Planned& planned) {
   const auto stops_first = [](const Wave& wave) {
     return std::ranges::any_of(wave.steps, isStepOf<StartStep>) &&
