@@ -4,6 +4,7 @@
 #include <nlohmann/json.hpp>
 
 #include "cli/command.h"
+#include "cli/commands/after_failure.h"
 #include "cli/commands/instance_drain.h"
 #include "cli/commands/parallel_option.h"
 #include "cli/exit_codes.h"
@@ -105,8 +106,8 @@ Result<ops::LifecycleRequest> lifecycleRequest(Context& context, ops::Action act
   return request;
 }
 
-// What was chosen on hosts that answer, and nobody came to.
-std::string notBegunText(const ops::LifecycleOutcome& outcome) {
+// The instances that failed, and those on reachable hosts that the command did not get to.
+std::string notDoneText(const ops::LifecycleOutcome& outcome) {
   const auto count =
       std::count_if(outcome.selected.begin(), outcome.selected.end(), [&](const Placed& placed) {
         const auto is_it = [&](const auto& failure) { return failure.id == placed.instance; };
@@ -114,7 +115,8 @@ std::string notBegunText(const ops::LifecycleOutcome& outcome) {
                std::count(outcome.skipped.begin(), outcome.skipped.end(), placed.host) == 0 &&
                std::none_of(outcome.failures.begin(), outcome.failures.end(), is_it);
       });
-  return count == 0 ? "" : fmt::format(", {} not begun", count);
+  return (outcome.failures.empty() ? "" : fmt::format(", {} failed", outcome.failures.size())) +
+         (count == 0 ? "" : fmt::format(", {} not attempted", count));
 }
 
 std::string selectionText(const ops::LifecycleRequest& request) {
@@ -190,6 +192,9 @@ Result<int> runLifecycle(Context& context, ops::Action action, const LifecycleOp
     text += fmt::format("{}: stays stopped until 'clusterctl start {}'\n", id, id);
   for (const ops::InstanceFailure& failure : outcome.failures) text += failureText(failure);
   if (outcome.error) text += outcome.error->message + "\n";
+  if (!request.dry_run && !options.without_quorum)
+    text += describeAfterFailure(*operation, outcome.failures, outcome.skipped,
+                                 FailedInstances::kStay);
   if (action == ops::Action::kDrain && !outcome.done.empty())
     text += fmt::format("{0} keeps running without traffic until 'clusterctl undrain {0}'\n",
                         selectionText(request));
@@ -198,7 +203,7 @@ Result<int> runLifecycle(Context& context, ops::Action action, const LifecycleOp
                           : fmt::format("{} {}: {} of {} done in {}{}\n", ops::actionName(action),
                                         selectionText(request), outcome.done.size(),
                                         counted(outcome.selected.size(), "instance"),
-                                        humanDuration(outcome.took), notBegunText(outcome));
+                                        humanDuration(outcome.took), notDoneText(outcome));
   context.print(text);
   return exit_code;
 }

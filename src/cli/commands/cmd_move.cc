@@ -3,6 +3,7 @@
 #include <nlohmann/json.hpp>
 
 #include "cli/command.h"
+#include "cli/commands/after_failure.h"
 #include "cli/commands/instance_drain.h"
 #include "cli/commands/parallel_option.h"
 #include "cli/exit_codes.h"
@@ -43,7 +44,7 @@ Json movesJson(const ops::MigrateOutcome& outcome) {
 std::string_view howFar(const ops::ServiceMoves& moves) {
   if (!moves.outcome) return "NOT moved";
   if (!moves.outcome->error || moves.outcome->unrecorded) return "moved";
-  return moves.outcome->error->code == Code::kPartial ? "NOT wholly moved" : "NOT moved";
+  return moves.outcome->error->code == Code::kPartial ? "only partly moved" : "NOT moved";
 }
 
 std::string movesText(const ops::MigrateOutcome& outcome, bool dry_run, const Painter& painter) {
@@ -59,6 +60,15 @@ std::string movesText(const ops::MigrateOutcome& outcome, bool dry_run, const Pa
                           move.from, move.to);
   }
   return text;
+}
+
+std::string describeFailedMoves(const ops::Operation& operation,
+                                const ops::MigrateOutcome& outcome) {
+  LeftOut failed;
+  for (const ops::ServiceMoves& one : outcome.services)
+    if (one.outcome) failed.add(*one.outcome);
+  return describeAfterFailure(operation, failed.failures, failed.hosts,
+                              FailedInstances::kAreRemoved);
 }
 
 size_t movedCount(const ops::MigrateOutcome& outcome) {
@@ -125,6 +135,7 @@ Result<int> runMigrate(Context& context, const MigrateOptions& options) {
   }
   std::string text = movesText(outcome, request.dry_run, context.painter());
   if (outcome.error) text += outcome.error->message + "\n";
+  text += describeFailedMoves(*operation, outcome);
   if (request.dry_run)
     text += fmt::format("{}: dry run, nothing was changed\n", request.target);
   else if (outcome.services.empty())
@@ -231,7 +242,7 @@ std::string stuckText(const ops::DrainRequest& request, const ops::DrainOutcome&
     for (const ops::Stuck& one : outcome.stuck)
       text += fmt::format("{}: {}left running\n", one.id, request.dry_run ? "would be " : "");
   for (const InstanceId& id : outcome.held)
-    text += fmt::format("{}: was stopped before, stays as it is\n", id);
+    text += fmt::format("{}: was already stopped, and stays stopped\n", id);
   for (const auto& failure : outcome.failures) text += failureText(failure);
   return text;
 }
@@ -290,7 +301,7 @@ Result<int> runDrain(Context& context, const DrainOptions& options) {
   std::string text = movesText(outcome, request.dry_run, context.painter());
   text += stuckText(request, outcome);
   if (outcome.error) text += outcome.error->message + "\n";
-  context.print(text + drainResult(request, outcome));
+  context.print(text + describeFailedMoves(*operation, outcome) + drainResult(request, outcome));
   return exit_code;
 }
 

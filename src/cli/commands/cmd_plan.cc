@@ -333,7 +333,7 @@ std::string appliedText(const ops::AppliedService& one) {
   if (error)
     return fmt::format(
         "{}: {}{}\n", name,
-        error->code == Code::kRolledBack ? "failed and rolled back: " : "NOT as planned: ",
+        error->code == Code::kRolledBack ? "failed and rolled back: " : "did not finish: ",
         error->message);
   if (one.version.empty() && !one.gone)
     return fmt::format("{}: there is nothing to apply yet\n", one.service);
@@ -388,7 +388,13 @@ Result<int> reportApplied(Context& context, const ops::ApplyOutcome& outcome,
   std::string text;
   for (const ops::AppliedService& one : outcome.services) {
     text += failureSummary(one.outcome.failures, context.globals().verbose > 0);
-    text += evidenceText(one.outcome) + waysRoundText(one.outcome.next);
+    text += evidenceText(one.outcome);
+    if (!one.outcome.failures.empty()) {
+      const ops::InstanceFailure& failure = mainFailure(one.outcome.failures);
+      text += nextStepAfter(failure, one.outcome.hasLogOf(failure));
+    }
+    text += waysRoundText(one.outcome.next);
+    if (one.outcome.serving) text += servingText(one.service, *one.outcome.serving);
   }
   for (const ops::AppliedService& one : outcome.services) text += appliedText(one);
   const auto has_error = [](const ops::AppliedService& one) {
@@ -401,13 +407,13 @@ Result<int> reportApplied(Context& context, const ops::ApplyOutcome& outcome,
                    [](const ops::ServicePlan& one) { return one.goal == ops::Goal::kNone; });
   text += fmt::format("apply: {} in {}{}\n",
                       outcome.error        ? "ended early"
-                      : applied != kExitOk ? "done in part"
+                      : applied != kExitOk ? "partly applied"
                       : all_deployed && !other.still_differs &&
                               std::ranges::none_of(plan.services, &ops::ServicePlan::keepsCanary)
                           ? "applied everything"
                           : "done",
                       humanDuration(outcome.took),
-                      applied != kExitOk ? "; 'clusterctl plan' says what is left"
+                      applied != kExitOk ? "; to see what is left, run 'clusterctl plan'"
                       : all_deployed     ? ""
                                          : "; services that were never deployed were skipped");
   context.print(text);
@@ -458,7 +464,7 @@ Result<void> confirmLosses(Context& context, const ops::Proposal& plan) {
   if (plan.hasRemovals()) losses.emplace_back("removes instances");
   if (losses.empty()) return {};
   const std::string all = fmt::format("{}", fmt::join(losses, ", and "));
-  if (context.globals().yes) context.progress().phase("--yes accepts that this " + all);
+  if (context.globals().yes) context.progress().phase("this " + all + "; confirmed by --yes");
   return context.confirm(fmt::format("This {}. Carry it out?", all));
 }
 

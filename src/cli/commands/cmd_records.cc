@@ -61,12 +61,12 @@ std::string lockText(const ops::LockState& lock, WallTime now) {
   if (!holder.identity.ci_job.empty())
     text += fmt::format("  CI job: {}\n", printableLine(holder.identity.ci_job));
   if (lock.expired())
-    return text + fmt::format("  expired: last heard of {} ago; the next command takes it over\n",
+    return text + fmt::format("  expired: last seen {} ago; the next command takes it over\n",
                               humanDuration(lock.age));
   if (isGone(lock))
     return text +
            "  this process of this machine is gone; the next command takes the lock over at once\n";
-  return text + fmt::format("  last heard of {} ago; expires in {} unless renewed\n",
+  return text + fmt::format("  last seen {} ago; expires in {} unless renewed\n",
                             humanDuration(lock.age), humanDuration(ops::kLeaseDuration - lock.age));
 }
 

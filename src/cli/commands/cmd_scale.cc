@@ -4,6 +4,7 @@
 #include <nlohmann/json.hpp>
 
 #include "cli/command.h"
+#include "cli/commands/after_failure.h"
 #include "cli/exit_codes.h"
 #include "cli/format/failure_summary.h"
 #include "cli/format/plan_text.h"
@@ -108,8 +109,8 @@ std::string scaleResult(const ops::ScaleRequest& request, const ops::ScaleOutcom
   if (!outcome.held.empty())
     text += fmt::format("; all stay stopped until 'clusterctl start {}'", service);
   if (reached != outcome.base)
-    text += fmt::format("; 'clusterctl scale {} --reset' returns to its manifest's {}", service,
-                        outcome.base);
+    text += fmt::format("; 'clusterctl scale {} --reset' restores the manifest's count of {}",
+                        service, outcome.base);
   return text + "\n";
 }
 
@@ -122,7 +123,7 @@ std::string scaleText(const ops::ScaleRequest& request, const ops::ScaleOutcome&
       if (request.dry_run) text += fmt::format("{} {} on {}\n", verb, id, host);
   text += dependantsText(outcome.dependants) + failureSummary(outcome.failures, is_verbose);
   if (outcome.error && outcome.failures.empty()) text += outcome.error->message + "\n";
-  return text + scaleResult(request, outcome);
+  return text;
 }
 
 int scaleExitCode(const ops::ScaleOutcome& outcome) {
@@ -139,8 +140,14 @@ Result<int> runScale(Context& context, const ScaleOptions& options) {
   CCTL_TRY(const ops::ScaleOutcome outcome, ops::scale(*operation, request));
   const int exit_code = withPropagation(outcome.propagation, scaleExitCode(outcome));
   warnMissed(context, outcome.propagation.missed);
-  context.printEither(withPropagation(outcome.propagation, scaledJson(request, outcome, exit_code)),
-                      scaleText(request, outcome, context.globals().verbose > 0));
+  if (context.json())
+    context.printJson(
+        withPropagation(outcome.propagation, scaledJson(request, outcome, exit_code)));
+  else
+    context.print(scaleText(request, outcome, context.globals().verbose > 0) +
+                  describeAfterFailure(*operation, outcome.failures, outcome.skipped,
+                                       FailedInstances::kAreRemoved) +
+                  scaleResult(request, outcome));
   return exit_code;
 }
 

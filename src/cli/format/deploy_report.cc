@@ -52,22 +52,11 @@ Json deployJson(const ops::DeployRequest& request, const ops::DeployOutcome& out
   return json;
 }
 
-std::string servingNow(const ops::DeployOutcome& outcome) {
-  const std::map<Version, size_t>& serving = *outcome.serving;
-  if (serving.empty()) return fmt::format("no instance of {} serves", outcome.service);
-  std::vector<std::string> parts;
-  for (const auto& [version, count] : serving)
-    parts.push_back(fmt::format("{} {} {}", counted(count, "instance"),
-                                count == 1 ? "serves" : "serve", version));
-  return fmt::format("{}", fmt::join(parts, ", and "));
-}
-
 // After a rollback. Versions other than the previous one may have been running too.
 std::string asBefore(const ops::DeployOutcome& outcome) {
   const std::string& before = outcome.previous_version;
-  if (before.empty()) return "nothing of it runs, as before";
-  if (outcome.serving && !outcome.serving->contains(Version(before)))
-    return "the change is undone, and " + servingNow(outcome);
+  if (before.empty()) return "no instance runs, as before";
+  if (outcome.serving && !outcome.serving->contains(Version(before))) return "the change is undone";
   std::string others;
   const auto& observed = outcome.planned.observed;
   const auto runs_before = [&](const InstanceId& id) {
@@ -81,7 +70,7 @@ std::string asBefore(const ops::DeployOutcome& outcome) {
   if (!others.empty()) return fmt::format("all is as before: {}, but {}", before, others);
   if (!outcome.unfinished.empty())
     return fmt::format("all is as it was, with the rollout of {} not finished", outcome.unfinished);
-  return before + " is back";
+  return fmt::format("version {} is back", before);
 }
 
 // The last line of a deploy, which gives the state now.
@@ -101,14 +90,14 @@ std::string deployResult(const ops::DeployRequest& request, const ops::DeployOut
         fmt::format("{}: {} of {} ready in {}", what, outcome.ready,
                     counted(static_cast<size_t>(outcome.instances), "instance"), took);
     if (outcome.plan.empty())
-      text =
-          fmt::format("{}: {}, {} of {} ready", what,
-                      outcome.previous_version != request.version.str() ? "is wanted from now on"
-                      : request.repeat_hooks                            ? "no instance was changed"
-                                                                        : "nothing to do",
-                      outcome.ready, counted(static_cast<size_t>(outcome.instances), "instance"));
+      text = fmt::format(
+          "{}: {}, {} of {} ready", what,
+          outcome.previous_version != request.version.str() ? "is now the desired version"
+          : request.repeat_hooks                            ? "no instance was changed"
+                                                            : "nothing to do",
+          outcome.ready, counted(static_cast<size_t>(outcome.instances), "instance"));
     if (!outcome.plan.held.empty())
-      text += fmt::format(", {} stopped before", outcome.plan.held.size());
+      text += fmt::format(", {} left stopped", outcome.plan.held.size());
     text += leftAloneText(outcome.failures);
     if (!outcome.skipped.empty()) text += fmt::format("; skipped: {}", foldHosts(outcome.skipped));
     if (outcome.post_deploy)
@@ -139,10 +128,8 @@ std::string deployResult(const ops::DeployRequest& request, const ops::DeployOut
           what, took, request.service);
     default:
       return fmt::format(
-          "{}: NOT rolled back: {}\n"
-          "{}see 'clusterctl status {}'\n",
-          what, outcome.error->message, outcome.serving ? servingNow(outcome) + "; " : "",
-          request.service);
+          "{}: failed after {}, and could not be undone completely; see 'clusterctl status {}'\n",
+          what, took, request.service);
   }
 }
 
@@ -169,38 +156,35 @@ int deployExitCode(const ops::DeployOutcome& outcome) {
   return failuresExitCode(outcome.failures, outcome.skipped);
 }
 
-// For a rollout that something else than an instance's failure has ended.
+// The lines of the error that do not repeat an instance's failure.
 std::string causeText(const ops::DeployOutcome& outcome) {
-  if (!outcome.error ||
-      (outcome.error->code != Code::kRolledBack && outcome.error->code != Code::kFailed))
-    return "";
-  const auto is_cause = [&](const ops::InstanceFailure& one) {
-    return outcome.error->message.starts_with(one.text());
-  };
-  return std::ranges::any_of(outcome.failures, is_cause) ? "" : outcome.error->message + "\n";
+  if (!outcome.error || outcome.error->code == Code::kCancelled || outcome.unrecorded) return "";
+  std::string_view rest = outcome.error->message;
+  for (const ops::InstanceFailure& one : outcome.failures) {
+    if (!rest.starts_with(one.text())) continue;
+    rest.remove_prefix(one.text().size());
+    rest.remove_prefix(std::min(rest.size(), rest.find_first_not_of("\n;, ")));
+    return rest.empty() ? "" : fmt::format("{}\n", rest);
+  }
+  return outcome.error->message + "\n";
 }
 
 std::string nextStepText(const ops::DeployRequest& request, const ops::DeployOutcome& outcome) {
   if (!outcome.advice.empty()) return "next: " + outcome.advice + "\n";
   if (outcome.failures.empty() || (outcome.error && outcome.error->code == Code::kCancelled))
     return "";
-  const ops::InstanceFailure& first =
-      *std::ranges::min_element(outcome.failures, {}, &ops::InstanceFailure::unreachable);
-  if (first.unreachable) return fmt::format("next: clusterctl doctor --limit {}\n", first.host);
-  if (first.cause.code == Code::kNoSpace && outcome.plan.is_recovery)
-    return fmt::format("next: make room on {}{}\n", first.host,
-                       outcome.error ? "" : "; 'clusterctl sync' then says how to finish");
-  // A new instance that failed is removed with its log. The evidence has a copy.
-  const bool has_log = std::ranges::any_of(
-      outcome.planned.observed,
-      [&](const ObservedInstance& one) { return one.id == first.id && one.host == first.host; });
-  if ((outcome.not_begun || !has_log) && isVersionOfCommit(request.version))
+  const ops::InstanceFailure& first = mainFailure(outcome.failures);
+  if (first.cause.code == Code::kNoSpace && outcome.plan.is_recovery && !outcome.error)
+    return fmt::format("next: make room on {}; 'clusterctl sync' then says how to finish\n",
+                       first.host);
+  const bool has_log = outcome.hasLogOf(first);
+  if (has_log || first.unreachable || first.cause.code == Code::kNoSpace)
+    return nextStepAfter(first, has_log);
+  if (isVersionOfCommit(request.version))
     return fmt::format("next: fix the cause, commit, and run 'clusterctl deploy {}'\n",
                        request.service);
-  if (outcome.not_begun || !has_log)
-    return fmt::format("next: fix the cause, and run 'clusterctl deploy {} {}' again\n",
-                       request.service, request.version);
-  return fmt::format("next: clusterctl logs {} --host {}\n", first.id, first.host);
+  return fmt::format("next: fix the cause, and run 'clusterctl deploy {} {}' again\n",
+                     request.service, request.version);
 }
 
 Json processesJson(ops::DeployRequest request, const ops::DeployOutcomes& processes, bool diff) {
@@ -260,20 +244,25 @@ int showOutcomes(Context& context, const ops::DeployRequest& request,
   if (outcome.canary_waits && !outcome.error && !outcome.shares.empty())
     text += outcome.shares + "\n";
   if (jobs != nullptr && !outcome.error && !outcome.canary_waits) text += jobs->text;
+  if (outcome.serving) text += servingText(outcome.service, *outcome.serving);
   text += deployResult(request, outcome) + (timings != nullptr ? timings->text() : "");
   for (const std::string& url : urls) text += url + "\n";
   context.print(text);
   return exit_code;
 }
 
-std::string rollbackDifferenceText(const ops::RollbackOutcome& outcome) {
+std::string rollbackDifferenceText(const ServiceName& service,
+                                   const ops::RollbackOutcome& outcome) {
   const std::string& before = outcome.processes.front().previous_version;
   std::vector<std::string> parts;
   if (before != outcome.version.str())
     parts.push_back(fmt::format("version {} → {}", before, outcome.version));
   if (!outcome.settings.empty())
     parts.push_back(fmt::format("settings: {}", fmt::join(outcome.settings, ", ")));
-  return parts.empty() ? "" : printableLine(fmt::format("{}", fmt::join(parts, "; "))) + "\n";
+  return parts.empty()
+             ? ""
+             : printableLine(fmt::format("rollback of {}: {}", service, fmt::join(parts, "; "))) +
+                   "\n";
 }
 
 }  // namespace
@@ -290,7 +279,7 @@ int showRollback(Context& context, const ops::DeployRequest& request,
                   {"kept", outcome.kept},
                   {"already_undone", !outcome.done.empty()}};
   if (outcome.done.empty()) {
-    if (!context.json()) context.print(rollbackDifferenceText(outcome));
+    if (!context.json()) context.print(rollbackDifferenceText(request.service, outcome));
     return showOutcomes(context, request, outcome.processes,
                         {.keys = keys, .is_partial = outcome.leaves_process});
   }

@@ -38,9 +38,7 @@ std::string failureSummary(const std::vector<ops::InstanceFailure>& failures, bo
     for (const ops::InstanceFailure& one : failures) text += failureText(one);
     return text;
   }
-  // A program's own failure says more than a lost host.
-  const ops::InstanceFailure& shown =
-      *std::ranges::min_element(failures, {}, &ops::InstanceFailure::unreachable);
+  const ops::InstanceFailure& shown = mainFailure(failures);
   std::map<std::string, std::pair<std::vector<InstanceId>, std::set<HostName>>> others;  // by cause
   size_t unlisted = 0;
   for (const ops::InstanceFailure& one : failures) {
@@ -57,6 +55,27 @@ std::string failureSummary(const std::vector<ops::InstanceFailure>& failures, bo
     text += fmt::format("{} on {}: {}\n", foldNames(where.first), foldNames(where.second),
                         printable(problem));
   return unlisted == 0 ? text : text + fmt::format("and {}\n", counted(unlisted, "more failure"));
+}
+
+const ops::InstanceFailure& mainFailure(const std::vector<ops::InstanceFailure>& failures) {
+  return *std::ranges::min_element(failures, {}, &ops::InstanceFailure::unreachable);
+}
+
+std::string nextStepAfter(const ops::InstanceFailure& failure, bool has_log) {
+  if (failure.unreachable) return fmt::format("next: clusterctl doctor --limit {}\n", failure.host);
+  if (failure.cause.code == Code::kNoSpace)
+    return fmt::format("next: make room on {}, then repeat the command\n", failure.host);
+  if (!has_log) return "next: fix the cause, then repeat the command\n";
+  return fmt::format("next: clusterctl logs {} --host {}\n", failure.id, failure.host);
+}
+
+std::string servingText(const ServiceName& service, const std::map<Version, size_t>& serving) {
+  std::vector<std::string> parts;
+  for (const auto& [version, count] : serving)
+    parts.push_back(fmt::format("{} {} version {}", counted(count, "instance"),
+                                count == 1 ? "serves" : "serve", version));
+  if (parts.empty()) parts.emplace_back("no instance serves");
+  return fmt::format("{} now: {}\n", service, fmt::join(parts, ", and "));
 }
 
 std::string waysRoundText(const ops::Remedies& remedies) {

@@ -1,6 +1,7 @@
-// What a failed rollout shows of its failures. It fits one screen, however many instances failed.
+// What a failed command shows of its failures. It fits one screen, however many instances failed.
 #pragma once
 
+#include <map>
 #include <string>
 #include <vector>
 
@@ -12,6 +13,15 @@ namespace cctl::cli {
 // The first failure with its last lines of output, and one line for each other cause. With
 // `is_verbose`, all failures in full.
 std::string failureSummary(const std::vector<ops::InstanceFailure>& failures, bool is_verbose);
+
+// The failure to show first: a program's own says more than a lost host. `failures` is not empty.
+const ops::InstanceFailure& mainFailure(const std::vector<ops::InstanceFailure>& failures);
+
+// The line that says what to type next. A new instance that fails is removed with its log.
+std::string nextStepAfter(const ops::InstanceFailure& failure, bool has_log);
+
+// The line that says how many instances of each version serve.
+std::string servingText(const ServiceName& service, const std::map<Version, size_t>& serving);
 
 // One line for each way round the failures of a rollout.
 std::string waysRoundText(const ops::Remedies& remedies);

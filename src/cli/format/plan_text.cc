@@ -148,7 +148,7 @@ std::string changeText(const PlannedChange& change, const Painter& painter) {
                        printable(fmt::format(
                            "  {} {} {}: {} {} ({})", mark.sign, change.id, placeText(change),
                            ends ? "stop and remove" : changeName(change.kind),
-                           ends ? change.version.str() : "as " + change.version.str(),
+                           (ends ? "version " : "with version ") + change.version.str(),
                            fmt::join(change.why, "; ")))) +
          "\n";
 }

@@ -1,6 +1,7 @@
 #include "cli/format/problems_text.h"
 
 #include <nlohmann/json.hpp>
+#include <set>
 
 #include "base/text.h"
 #include "cli/terminal/escape.h"
@@ -41,6 +42,7 @@ std::string printedText(const PrintedProblem& problem, const Painter& painter) {
 
 std::string problemsText(const serve::ClusterProblems& problems, const Painter& painter) {
   std::string text;
+  std::set<std::string> offered;  // commands; each is shown once as an alternative
   for (const serve::ClusterProblem& problem : problems) {
     const bool is_bad = problem.critical || problem.kind == serve::ProblemKind::kHost;
     const bool is_effect =
@@ -48,7 +50,9 @@ std::string problemsText(const serve::ClusterProblems& problems, const Painter& 
         std::ranges::count(problems, problem.caused_by, &serve::ClusterProblem::id) > 0;
     PrintedProblem printed{.headline = headlineOf(problem), .is_bad = is_bad};
     if (!is_effect) {
-      printed.next = problem.next;
+      for (const ops::NextStep& step : problem.next)
+        if (offered.insert(ops::instructionOf(step)).second || printed.next.empty())
+          printed.next.push_back(step);
       printed.notes = problem.notes;
       // The notes of a host have its other remedies.
       if (problem.kind == serve::ProblemKind::kHost) printed.next.resize(1);

@@ -25,12 +25,13 @@ std::string failureText(const ops::InstanceFailure& failure) {
   std::string text =
       fmt::format("{} on {}: {}\n", failure.id, failure.host, printable(failure.problem));
   if (failure.problem.find(failure.health_answer) == std::string::npos)  // not told already
-    text += fmt::format("  health answer: {}\n", printable(failure.health_answer));
+    text += fmt::format("  last health check: {}\n", printable(failure.health_answer));
   if (!failure.exit) return text;
   protocol::ExitReport exit = *failure.exit;
   if (failure.problem.find(exit.stopped_for) != std::string::npos) exit.stopped_for.clear();
-  text += fmt::format("  ended with {} after {}\n", exitText(exit), humanDuration(exit.uptime));
-  if (failure.exit->last_lines.empty()) return text + "  it wrote nothing\n";
+  const std::string end = fmt::format("{} after {}", exitText(exit), humanDuration(exit.uptime));
+  if (failure.problem.find(end) == std::string::npos) text += "  ended with " + end + "\n";
+  if (failure.exit->last_lines.empty()) return text + "  the program wrote no output\n";
   text += "  last output:\n";
   for (const std::string& line : failure.exit->last_lines)
     text += "    " + printable(withoutEscapeSequences(line)) + "\n";
@@ -78,9 +79,7 @@ std::string leftAloneText(const std::vector<ops::InstanceFailure>& failures) {
       static_cast<size_t>(std::ranges::count(failures, true, &ops::InstanceFailure::is_renewed));
   const size_t failed = failures.size() - lost - renewed;
   std::string text = renewed > 0 ? fmt::format(", {} failed after the change", renewed) : "";
-  if (failed > 0)
-    text += fmt::format(", {} failed and {}", failed,
-                        failed == 1 ? "stays as it was" : "stay as they were");
+  if (failed > 0) text += fmt::format(", {} could not be changed", failed);
   if (lost > 0)
     text += fmt::format(", {} on {} lost", lost, lost == 1 ? "a host that was" : "hosts that were");
   return text;
@@ -127,7 +126,7 @@ void warnMissed(Context& context, const ops::HostErrors& missed) {
                                       : "; fix that, then run 'clusterctl sync'";
     context.progress().warning(
         host.str(),
-        fmt::format("reached, but it could not keep the new endpoints: {}{}", error.message, mend));
+        fmt::format("could not save the new endpoints: {}{}", error.message, mend));
   }
   if (unreached.empty()) return;
   context.progress().warning(foldHosts(unreached),

@@ -274,7 +274,7 @@ class Reader {
                     "write targets, host, or both");
     if (std::ranges::count(operation.keys, Kind::kCount, &Key::kind) > 0 && map.ok() &&
         (node.find("count") != nullptr) == (std::ranges::count(options, "--reset") > 0))
-      problems_.add(node.where(), fmt::format("{}: needs either a count or a reset", operation.name),
+      problems_.add(node.where(), fmt::format("{}: needs exactly one of `count` and `reset`", operation.name),
                     "write `count: 4`, or `reset: true`");
     map.finish();
     step.arguments.insert(step.arguments.end(), options.begin(), options.end());

@@ -264,8 +264,8 @@ std::string HostChoice::explain() const {
   const auto* const row = std::ranges::find(kRuleRows, rule, &PlaceRuleRow::rule);
   return fmt::format("goes to {}: {}", placed.host,
                      row != kRuleRows.end() ? row->merit
-                     : rule                 ? "that host is the first of equals in the inventory"
-                                            : "no other host can take it");
+                     : rule ? "of several equally good hosts, it is the first in the inventory"
+                            : "no other host can take it");
 }
 
 HostChooser::HostChooser(PlaceInput input, const Placement& own)
@@ -402,8 +402,8 @@ Result<Placing> placeAll(const PlaceInput& input, Placement previous) {
     const std::optional<HostChoice> choice = chooser.chooseHost({service, index});
     if (!choice)
       return fail(Code::kBadInput,
-                  "{}: no host to place instance {} on ({}); add hosts to its place", service,
-                  index, chooser.explainExclusions());
+                  "{}: no host can take instance {} ({}); add hosts to `place` in its manifest",
+                  service, index, chooser.explainExclusions());
     hosts[index] = choice->placed.host;
     chooser.add(choice->placed.host);
     placing.choices.push_back(*choice);

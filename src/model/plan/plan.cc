@@ -110,8 +110,8 @@ OldGeneration oldOf(const ObservedInstance& instance) {
 }
 
 std::string changeOf(const ObservedInstance* old, const Version& version) {
-  if (!old) return fmt::format("start {}", version);
-  if (old->version == version) return fmt::format("renew {}", version);
+  if (!old) return fmt::format("start version {}", version);
+  if (old->version == version) return fmt::format("replace, keeping version {}", version);
   return fmt::format("{} → {}", old->version, version);
 }
 

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "base/text.h"
+
 namespace cctl {
 namespace {
 
@@ -87,8 +89,8 @@ PlannedChange changeFor(const PlanInput& input, const Placed& placed) {
 }
 
 std::string fewerText(const PlanInput& input) {
-  return input.placement.empty() ? "none wanted"
-                                 : fmt::format("only {} wanted", input.placement.size());
+  return input.placement.empty() ? "the service needs no instance"
+                                 : "the service needs only " + counted(input.placement.size(), "instance");
 }
 
 PlannedChange unseenRemoval(const PlanInput& input, const Placed& entry) {

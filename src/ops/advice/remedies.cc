@@ -179,9 +179,9 @@ std::string openChangeText(const Desired& desired) {
     case OpenKind::kFirstDeploy:
       return fmt::format("its first rollout, of {}, is incomplete", desired.unfinished());
     case OpenKind::kDeploy:
-      return fmt::format("the interrupted rollout of {} is incomplete", desired.unfinished());
+      return fmt::format("the rollout of {} is incomplete", desired.unfinished());
     case OpenKind::kRollback:
-      return fmt::format("the interrupted rollback to {} is incomplete", desired.unfinished());
+      return fmt::format("the rollback to {} is incomplete", desired.unfinished());
     case OpenKind::kCanary:
       return fmt::format("the canary of {} is waiting", desired.unfinished());
   }

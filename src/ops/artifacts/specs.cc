@@ -72,9 +72,9 @@ Result<void> pushSpec(Operation& operation, const ServiceName& service, const st
   for (size_t i = 0; i < hosts.size(); ++i)
     if (!replies[i]) errors.emplace(hosts[i]->name, replies[i].error());
   if (errors.empty()) return {};
-  const Error error = describeHostErrors(errors);
-  return fail(error.code, "nothing was started or stopped: could not store the spec: {}",
-              error.message);
+  return fail(codeOf(countAsAway(errors)),
+              "nothing was started or stopped: could not store the spec on {}",
+              hostErrorsText(errors));
 }
 
 std::vector<HostName> hostsToAsk(const Inventory& inventory, const Desired& desired) {

@@ -165,9 +165,8 @@ Result<void> requireEveryHost(const std::vector<HostConnection*>& hosts,
     if (!results[i]) errors.emplace(hosts[i]->name, results[i].error());
   if (errors.empty()) return {};
   if (codeOf(errors) == Code::kCancelled) return fail(Code::kCancelled, "interrupted");
-  std::string text = "nothing was started or stopped: could not copy the release to every host";
-  for (const auto& [name, error] : errors) text += "\n  " + error.message;
-  return fail(codeOf(errors), "{}", text);
+  return fail(codeOf(errors), "nothing was started or stopped: could not copy the release to {}",
+              hostErrorsText(errors));
 }
 
 // Returns how many of the hosts have it.
@@ -185,7 +184,8 @@ size_t stageOrWarn(Operation& operation, const Staging& staging, const std::vect
     if (error.code != Code::kCancelled)
       warnOfHost(
           operation, name, error,
-          fmt::format("{} {} was not staged here for {}; deploy it again to retry: {}",
+          fmt::format("did not get {0} {1} for {2}: {3}; repair the host, then run 'clusterctl "
+                      "deploy {0} {1}'",
                       info.service, info.version, purpose, withoutHost(name, error.message)));
   return names.size() - errors.size();
 }

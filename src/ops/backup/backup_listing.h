@@ -11,7 +11,7 @@ struct InstanceBackups {
   Placed where;
   std::optional<protocol::BackupStatus> status{};  // nullopt: its host has not reported it
   Result<BackupSnapshots> snapshots{};
-  std::string origin{};  // this cluster's; may be empty
+  std::string origin{};  // this cluster's ID in snapshots (backup_origin.h); may be empty
 };
 
 // Lists the backups of one service, or of all if `service` is empty. If an instance's host is

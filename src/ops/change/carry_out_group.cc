@@ -1,6 +1,7 @@
 #include "ops/change/carry_out_group.h"
 
 #include <algorithm>
+#include <utility>
 #include "base/text.h"
 #include "model/core/auto_account.h"
 #include "ops/advice/refusals.h"
@@ -55,10 +56,11 @@ Result<void> pushRelease(GroupRun& run, const WantedService& wanted,
   const Intent& intent = placement.intent;
   const std::string spec = intent.setting.spec();
   const std::vector<HostConnection*> targets = targetHosts(operation, intent);
-  const bool again =
-      run.staged.contains(wanted.service) && run.staged.at(wanted.service) == targets;
-  run.staged[wanted.service] = targets;
-  if (!again && !targets.empty())
+  const bool is_first = !run.staged.contains(wanted.service);
+  const std::vector<HostConnection*> before = std::exchange(run.staged[wanted.service], targets);
+  const bool again = !is_first && before == targets;
+  if (std::ranges::any_of(targets,
+                          [&](auto* host) { return std::ranges::count(before, host) == 0; }))
     operation.events.phase(fmt::format("pushing {} {} to {}", wanted.service, wanted.version,
                                        counted(targets.size(), "host")));
   operation.reached("push");
@@ -311,9 +313,7 @@ void describeFailure(Operation& operation, const Planned& planned, DeployOutcome
   const auto peers =
       observePeers(operation, outcome.service, {outcome.skipped.begin(), outcome.skipped.end()});
   if (!peers) return;
-  auto& serving = outcome.serving.emplace();
-  for (const InstanceId& id : peers->serving)
-    ++serving[peers->snapshot.endpointOf(id.index)->version];
+  outcome.serving = peers->servingByVersion();
   outcome.next = adviseOnFailures(planned, peers->snapshot, outcome.failures, !outcome.error);
 }
 

@@ -53,6 +53,12 @@ std::vector<InstanceFailure> DeployOutcome::laterFailures() const {
   return all;
 }
 
+bool DeployOutcome::hasLogOf(const InstanceFailure& failure) const {
+  return !not_begun && std::ranges::any_of(planned.observed, [&](const ObservedInstance& one) {
+    return one.id == failure.id && one.host == failure.host;
+  });
+}
+
 ChangeEnd DeployOutcome::end() const {
   if (error) return ChangeEnd::of(error);
   std::vector<std::string> parts;

@@ -34,6 +34,8 @@ struct DeployOutcome : ChangeOutcome {
   Remedies next;  // ways round the failures
 
   std::vector<InstanceFailure> laterFailures() const;  // those two
+  // False for a new instance, which is removed with its log if it fails. The evidence has a copy.
+  bool hasLogOf(const InstanceFailure& failure) const;
 
   void takeResult(const Planned& of, const PlanOutcome& done);
   // For the history. What the budgets of `upgrade` let pass is not all that was asked for.

@@ -250,11 +250,11 @@ void announceRollback(Operation& operation, const Desired& desired,
       open.changesSpec() && open.kind != OpenKind::kRollback ? open.version.str() : desired.version;
   std::vector<std::string> parts;
   if (left != outcome.version.str())
-    parts.push_back(fmt::format("version {} (back to {})", left, outcome.version));
+    parts.push_back(fmt::format("from version {} to {}", left, outcome.version));
   if (!outcome.settings.empty())
     parts.push_back(fmt::format("the edit of {}", fmt::join(outcome.settings, ", ")));
   if (!parts.empty())
-    operation.events.phase(fmt::format("this undoes {}", fmt::join(parts, " and ")));
+    operation.events.phase(fmt::format("rolling back {}", fmt::join(parts, ", and ")));
 }
 
 // Whether it has never had this version, and still has another. It may have been stopped.

@@ -109,12 +109,12 @@ Result<Placement> placeAdded(Operation& operation, const Resizing& resizing,
   CCTL_TRY(const AllDesired all, readAllDesired(operation.registers));
   CCTL_TRY(Occupancy occupancy, occupancyForMoves(operation, all, &resizing.manifest()));
   CCTL_CHECK(markUnreachable(operation, occupancy));
-  for (const HostName& host : bad) occupancy.conditionOf(host).is_down = true;
   Result<Placing> placing;
   chooseBySize(operation, inventory, resizing.manifest(), occupancy, [&] {
     placing = placeAll({.inventory = inventory,
                         .manifest = resizing.manifest(),
                         .occupancy = occupancy,
+                        .avoided = bad,
                         .scaled = resizing.outcome.count},
                        before);
     return placing ? placing->chosenHosts() : std::vector<HostName>();
@@ -181,7 +181,7 @@ Result<Planned> planShrinking(Operation& operation, const ScaleRequest& request,
   for (const auto& [id, host] : intent.instances) {
     if (snapshot.hosts.contains(host)) continue;
     intent.limits.skipped.push_back(host);
-    warnOfUnreachable(operation, host, fmt::format("{} is removed there when it returns", id));
+    warnOfUnreachable(operation, host, fmt::format("unreachable, so {} is not removed yet", id));
   }
   Plan plan = planOf({WithdrawStep{instancesOf(intent.instances)},
                       DrainStep{currentGenerations(intent.reachable()), upgrade.drain}});
@@ -261,7 +261,7 @@ void growElsewhere(Operation& operation, const ScaleRequest& request, ScaleOutco
     const Result<ScaleOutcome> more = resize(operation, request, bad);
     if (!more) {
       operation.events.warning(request.service.str(),
-                               "no other host was tried: " + more.error().message);
+                               "could not try another host: " + more.error().message);
       break;
     }
     all.add(*more);
@@ -276,8 +276,7 @@ void growElsewhere(Operation& operation, const ScaleRequest& request, ScaleOutco
   if (all.isShort()) return;
   for (const InstanceFailure& one : std::exchange(all.failures, {}))
     operation.events.warning(
-        one.host.str(),
-        fmt::format("was passed over, because {} failed there: {}", one.id, one.problem));
+        one.host.str(), fmt::format("skipped, because {} failed there: {}", one.id, one.problem));
   all.skipped.clear();
 }
 

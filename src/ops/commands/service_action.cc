@@ -39,8 +39,9 @@ void reportOrder(const Operation& operation, const Planned& restart) {
   const std::vector<InstanceId> first = takenDownBy(restart.plan.waves.front());
   if (!serving.empty() && !first.empty() &&
       std::ranges::none_of(first, [&](const InstanceId& id) { return serving.contains(id); }))
-    operation.events.step(foldNames(first),
-                          "does not serve, and restarts first; if that fails, the command ends");
+    operation.events.step(
+        foldNames(first),
+        "not serving, so restarted first; if that fails, the others keep running");
 }
 
 // An older master would put the instance back into the configs of its clients.

@@ -1,5 +1,7 @@
 #include "ops/core/host_errors.h"
 
+#include "model/core/node_set.h"
+
 namespace cctl::ops {
 
 Code codeOf(const HostErrors& errors) {
@@ -22,6 +24,20 @@ std::string withoutHost(const HostName& host, std::string text) {
   const std::string prefix = host.str() + ": ";
   while (text.starts_with(prefix)) text.erase(0, prefix.size());
   return text;
+}
+
+std::string hostErrorsText(const HostErrors& errors) {
+  if (errors.size() == 1) {
+    const auto& [host, error] = *errors.begin();
+    return fmt::format("{}: {}", host, withoutHost(host, error.message));
+  }
+  std::vector<std::string> names;
+  std::string reasons;
+  for (const auto& [host, error] : errors) {
+    names.push_back(host.str());
+    reasons += "\n  " + error.message;
+  }
+  return fmt::format("{}:{}", foldNodeSet(names), reasons);
 }
 
 }  // namespace cctl::ops

@@ -22,4 +22,7 @@ HostErrors countAsAway(HostErrors errors);
 // Errors name their host first; for where it stands before them already.
 std::string withoutHost(const HostName& host, std::string text);
 
+// "HOST: WHY" for one host. For several, their names, and then a line for each.
+std::string hostErrorsText(const HostErrors& errors);
+
 }  // namespace cctl::ops

@@ -33,14 +33,7 @@ std::vector<HostName> namesOf(const std::vector<HostConnection*>& hosts) {
 }
 
 Error describeHostErrors(const HostErrors& errors) {
-  std::vector<std::string> names;
-  std::string reasons;
-  for (const auto& [host, error] : errors) {
-    names.push_back(host.str());
-    reasons += "\n  " + error.message;
-  }
-  return Error{codeOf(countAsAway(errors)),
-               fmt::format("cannot use {}:{}", foldNodeSet(names), reasons)};
+  return Error{codeOf(countAsAway(errors)), "cannot use " + hostErrorsText(errors)};
 }
 
 void warnOfUnreachable(const Operation& operation, const HostName& host,
@@ -51,8 +44,8 @@ void warnOfUnreachable(const Operation& operation, const HostName& host,
   operation.events.warning(
       host.str(),
       effect + (has_advice ? ""
-                           : "; it keeps its instances, endpoints and routes until a master or "
-                             "'clusterctl sync' reaches it"));
+                           : "; nothing changes there until a master or 'clusterctl sync' "
+                             "reaches it"));
 }
 
 void warnOfHost(const Operation& operation, const HostName& host, const Error& error,
@@ -70,10 +63,10 @@ Result<ConcernedHosts> awaitConcerned(Operation& operation, const std::vector<Ho
     if (error.code == Code::kCancelled) return fail(error);
   if (errors.size() > may_miss) {
     const Error error = describeHostErrors(errors);
+    const bool is_one = errors.size() == 1;
     return fail(error.code,
-                "nothing was changed: {}\nbring them back, or leave them out with "
-                "--skip-unreachable",
-                error.message);
+                "nothing was changed: {}\nrepair {}, or add --skip-unreachable to go on without {}",
+                error.message, is_one ? "that host" : "those hosts", is_one ? "it" : "them");
   }
   for (const auto& [host, error] : errors) {
     warnOfHost(operation, host, error, "skipped: " + error.message);
@@ -88,10 +81,9 @@ Result<std::vector<HostConnection*>> requireHosts(Operation& operation,
   std::vector<HostConnection*> connected = connectedOf(operation.fleet, hosts, errors);
   if (errors.empty()) return connected;
   const Error error = describeHostErrors(errors);
-  return fail(
-      error.code,
-      "nothing was changed: {}\nbring them back; 'clusterctl status' shows what else can be done",
-      error.message);
+  return fail(error.code,
+              "nothing was changed: {}\nrepair {}; 'clusterctl status' shows what else can be done",
+              error.message, errors.size() == 1 ? "that host" : "those hosts");
 }
 
 }  // namespace cctl::ops

@@ -1,8 +1,8 @@
 // What the copies of an Operation share, and what each has for itself.
 //
-// An Operation is not thread-safe, so each task of a command works with a copy. What the members of
-// OperationShared point to is thread-safe, and common to all copies. Each copy has its own notes,
-// and may have its own registers and events.
+// An Operation is not thread-safe, so each task of a command works with a copy. The plain members
+// of OperationShared are copied. What its other members point to is thread-safe, and common to all
+// copies. Each copy has its own notes, and may have its own registers and events.
 #pragma once
 
 #include <atomic>
@@ -10,9 +10,11 @@
 #include <map>
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <set>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "base/cancel.h"
 #include "model/config/dependency_graph.h"

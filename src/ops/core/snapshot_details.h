@@ -38,7 +38,8 @@ struct Renderings {
   std::string digest{};  // of today's endpoints
   std::vector<StaleInstance> stale{};
   std::map<Placed, Error> unknown{};  // kBadInput: it cannot be rendered with today's endpoints
-  // another operation has withdrawn all of a dependency, and will do this
+  // Another command has withdrawn every endpoint of a dependency. That command updates the stale
+  // instances, so this one does not.
   bool is_deferred = false;
   bool is_postponed = false;  // this command starts the service later, and running ones wait
   // The instances that once did not stay ready with these endpoints, and now accept them.

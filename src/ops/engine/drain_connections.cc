@@ -168,7 +168,7 @@ Result<void> drainConnections(Operation& operation, const std::vector<OldGenerat
   }
   if (open && open->total > 0)
     operation.events.step("",
-                          fmt::format("{} open after {}; going on{} ({})",
+                          fmt::format("{} still open after {}; not waiting longer{} ({})",
                                       counted(static_cast<size_t>(open->total), "connection"),
                                       humanDuration(since(begun)), cutRequestsText(proxied),
                                       keepsVisitorsWaiting(manifest, situation)

@@ -105,7 +105,7 @@ Attempt startOnFreePorts(const Execution& run, const Placed& where,
   }
   std::string text = fmt::format("ready on {} in {}", where.host, humanDuration(reply->took));
   for (const auto& [name, number] : attempt.running->ports)
-    text += fmt::format(", {} {}", name, number);
+    text += fmt::format(", {} port {}", name, number);
   run.operation.events.step(where.instance.text(), text);
   return attempt;
 }
@@ -180,11 +180,10 @@ Result<void> startOld(const Execution& run, const OldGeneration& old, const Prog
                                                guardOfStandbys(run, progress)));
   const bool ready = reply.state == protocol::InstanceState::kReady;
   if (old.ready && !ready)
-    return fail(Code::kPartial, "{} on {}: the old generation {} is not ready again: {}", old.id,
-                old.host, old.generation, reply.problem);
-  run.operation.events.step(
-      old.id.text(), fmt::format("old generation {} runs again on {}{}", old.generation, old.host,
-                                 ready ? "" : ", but is not ready"));
+    return fail(Code::kPartial, "{} on {}: its old process did not become ready again: {}", old.id,
+                old.host, reply.problem);
+  run.operation.events.step(old.id.text(), fmt::format("old process restarted on {}{}", old.host,
+                                                       ready ? "" : "; it is not ready"));
   return {};
 }
 

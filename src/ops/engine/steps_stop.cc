@@ -69,8 +69,8 @@ StepResult perform(const Execution& run, const StopStep& step, const Progress& p
         CCTL_TRY(const auto reply,
                  run.effects.stop(old.place(), old.generation, 0, step.in_handover));
         if (reply.killed) warnOfKill(run, old);
-        run.operation.events.step(old.id.text(), fmt::format("old generation {} stopped on {}",
-                                                             old.generation, old.host));
+        run.operation.events.step(old.id.text(),
+                                  fmt::format("old process stopped on {}", old.host));
         return reply;
       });
   StepResult result;
@@ -165,7 +165,7 @@ StepResult perform(const Execution& run, const ForgetStep& step, const Progress&
     InstanceFailure& failure =
         result.results.late_failures.emplace_back(failureOf(old.id, old.host, removed[i].error()));
     failure.problem =
-        fmt::format("not removed (the next 'clusterctl sync' removes it): {}", failure.problem);
+        fmt::format("{}; the next 'clusterctl sync' completes its removal", failure.problem);
   }
   return result;
 }

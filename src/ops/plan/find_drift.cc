@@ -327,7 +327,8 @@ void checkOrphans(const Facts& facts, Differences& found) {
   for (const Orphan& orphan :
        findOrphans(snapshot, facts.isInterrupted() ? Keep::kServing : Keep::kPublished)) {
     Drift& one = found.emplace_back(about(Wrong::kOrphan, {orphan.id, orphan.host}));
-    const std::string which = fmt::format("generation {} ({})", orphan.generation, orphan.version);
+    const std::string which =
+        fmt::format("generation {} (version {})", orphan.generation, orphan.version);
     const auto home = facts.desired.placement.find(orphan.id.index);
     one.is_recovery = facts.isInterrupted();
     one.is_repairable = one.is_recovery || mayRemove(facts, orphan);
@@ -398,7 +399,7 @@ void checkMoves(const Facts& facts, Differences& found) {
 
 void checkRollout(const Snapshot& snapshot, Differences& found) {
   const Desired& desired = snapshot.desired;
-  const std::string rollout = "the interrupted rollout of " + desired.unfinished();
+  const std::string rollout = "the incomplete rollout of " + desired.unfinished();
   Drift& one = found.emplace_back(Drift{Wrong::kInterrupted, {snapshot.service, -1}});
   one.is_recovery = true;
   one.is_repairable = allRunAsDesired(snapshot);
@@ -406,12 +407,13 @@ void checkRollout(const Snapshot& snapshot, Differences& found) {
   one.remedies = forOpenChange(factsOf(snapshot));
   one.repaired =
       desired.version.empty()
-          ? rollout + " is undone: nothing of it runs"
-          : withRemedies(fmt::format("{} is {}: all that runs is at {}", rollout,
-                                     desired.version == desired.rolling_to ? "over" : "undone",
-                                     desired.version),
-                         {commandStep("See whether anything is left to do",
-                                      "plan " + snapshot.service.str(), Aim::kInspect)});
+          ? rollout + " is rolled back: no instance runs"
+          : withRemedies(
+                fmt::format("{} is {}: every running instance has version {}", rollout,
+                            desired.version == desired.rolling_to ? "closed" : "rolled back",
+                            desired.version),
+                {commandStep("See whether anything is left to do", "plan " + snapshot.service.str(),
+                             Aim::kInspect)});
 }
 
 void checkSkips(const Facts& facts, Differences& found) {

@@ -37,7 +37,7 @@ Remedies adviseOnHost(const Planned& planned, const Snapshot& now, const Placeme
     steps.push_back(stopRemedy(
         facts, one.instance.index,
         is_recorded ? fmt::format("Take {} out until {} is repaired", one.instance, host)
-                    : fmt::format("Leave {} on {} out of the next try", one.instance, host)));
+                    : fmt::format("Go on without {} if {} is at fault", one.instance, host)));
   return steps;
 }
 

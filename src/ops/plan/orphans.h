@@ -13,7 +13,7 @@ struct Orphan {
   bool elsewhere = false;  // the instance belongs on another host, so all of it is removed here
 
   std::string why() const {
-    return elsewhere ? "as it does not belong there" : "left over from an incomplete rollout";
+    return elsewhere ? "where it does not belong" : "left over from an incomplete rollout";
   }
 };
 

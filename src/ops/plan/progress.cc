@@ -161,7 +161,7 @@ std::optional<Error> spentBudget(const Progress& progress, const Limits& limits,
   if (unhealthy > most_failures) {
     std::string text = firstFailure(progress.results, false);
     if (most_failures > 0)
-      text += fmt::format(" ({} failed, upgrade.max_failures is {})",
+      text += fmt::format("; {} failed, and upgrade.max_failures is {}",
                           counted(unhealthy, "instance"), most_failures);
     return Error{Code::kFailed, text};
   }
@@ -171,7 +171,7 @@ std::optional<Error> spentBudget(const Progress& progress, const Limits& limits,
   std::string text = firstFailure(progress.results, true);
   if (text.empty()) text = fmt::format("{} cannot be reached", *lost.begin());
   if (limits.budgeted && upgrade.max_unreachable > 0)
-    text += fmt::format(" ({} unreachable, upgrade.max_unreachable is {})",
+    text += fmt::format("; {} unreachable, and upgrade.max_unreachable is {}",
                         counted(unreachable, "host"), upgrade.max_unreachable);
   return Error{Code::kFailed, text};
 }

@@ -47,7 +47,8 @@ std::optional<Error> whyGivingUp(const Progress& progress, const RecoveryBudget&
   const std::string first =
       std::ranges::min_element(failures, {}, &InstanceFailure::unreachable)->text();
   if (blamesProgram(blamed.size(), hostsThatServe(progress, budget).size()))
-    return Error{Code::kFailed, fmt::format("{} (it has failed on {})", first, foldNames(blamed))};
+    return Error{Code::kFailed,
+                 fmt::format("{}; the program has failed on {}", first, foldNames(blamed))};
   if (!budget.may_fail_wholly && !servesAnywhere(progress, budget) &&
       std::ranges::includes(progress.failed(), budget.renewed))
     return Error{Code::kFailed, first};

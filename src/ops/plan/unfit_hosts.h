@@ -9,7 +9,7 @@
 namespace cctl::ops {
 
 constexpr char kAdviceOnUnfitHost[] =
-    "repair that host, or go on with the others: add --skip-unreachable";
+    "repair that host, or add --skip-unreachable to go on without it";
 
 // Whether a rollout may go on without a host that has answered with `why`.
 bool mayLeaveOut(const Error& why, bool is_recovery, bool skips_unfit);

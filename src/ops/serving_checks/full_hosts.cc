@@ -23,7 +23,7 @@ HostErrors findFullHosts(Operation& operation, const Snapshot& snapshot,
   HostErrors full;
   for (size_t i = 0; i < suspects.size(); ++i)
     if (exams[i] && exams[i]->disk_free < kLeastFree)
-      full[suspects[i]] = {Code::kNoSpace, fmt::format("{}: its disk is full", suspects[i])};
+      full[suspects[i]] = {Code::kNoSpace, fmt::format("{}: the disk is full", suspects[i])};
   return full;
 }
 

@@ -110,6 +110,12 @@ Result<void> awaitEnoughServing(Operation& operation, const Manifest& manifest,
 
 }  // namespace
 
+std::map<Version, size_t> ObservedPeers::servingByVersion() const {
+  std::map<Version, size_t> counts;
+  for (const InstanceId& id : serving) ++counts[snapshot.endpointOf(id.index)->version];
+  return counts;
+}
+
 Result<ObservedPeers> observePeers(const Execution& run, const Progress& progress) {
   return observePeers(run.operation, run.service(), givenUpBy(run, progress));
 }

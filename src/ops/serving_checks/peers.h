@@ -23,6 +23,8 @@ namespace cctl::ops {
 struct ObservedPeers {
   Snapshot snapshot;
   std::set<InstanceId> serving;
+
+  std::map<Version, size_t> servingByVersion() const;
 };
 // Observes all instances of the plan's service. It does not wait for hosts that the plan has given
 // up.

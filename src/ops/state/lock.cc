@@ -45,7 +45,7 @@ std::string obstacleText(const std::optional<LockState>& holder,
     return fmt::format("{} (\"{}\"), which came first", ahead.front().identity.text(),
                        ahead.front().command);
   return describeLock(*holder) +
-         (ahead.empty() ? "" : ", and for " + counted(ahead.size(), "earlier command"));
+         (ahead.empty() ? "" : ", and " + counted(ahead.size(), "earlier command"));
 }
 
 // Whose work must be recorded and finished. One that ended before it had recorded whom it took the
@@ -146,7 +146,7 @@ Result<LockValue> decodeLock(const JsonText& value) {
 std::string describeLock(const LockState& lock) {
   // 0: this very look had to finish a half-done write, and how old that was nobody knows.
   const std::string heard =
-      lock.age == Millis(0) ? "" : fmt::format(", last heard of {} ago", humanDuration(lock.age));
+      lock.age == Millis(0) ? "" : fmt::format(", last seen {} ago", humanDuration(lock.age));
   return fmt::format("{} (\"{}\", since {}{})", lock.holder.identity.text(), lock.holder.command,
                      formatTime(lock.holder.began), heard);
 }
@@ -217,7 +217,7 @@ Result<std::unique_ptr<Lease>> Lease::acquire(registry::Registers& registers,
                          "{}: its lock goes to {}; wait for your turn with --lock-wait",
                          request.service, obstacleText(lock, ahead));
     if (request.queues) CCTL_CHECK(queue.keepPlace());
-    if (!told) events.step(request.service, "waiting for " + obstacleText(lock, ahead));
+    if (!told) events.step(request.service, "waiting for the lock, behind " + obstacleText(lock, ahead));
     told = true;
     if (!request.runtime->sleep(kPollEvery, cancel))
       return fail(Code::kCancelled, "interrupted while waiting for the lock");

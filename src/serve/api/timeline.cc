@@ -2,7 +2,9 @@
 
 #include <algorithm>
 #include <array>
+#include <iomanip>
 #include <nlohmann/json.hpp>
+#include <sstream>
 
 namespace cctl::serve {
 namespace {
@@ -46,12 +48,25 @@ NotableKind classifyEvent(const ClusterEvent& event) {
   return {"", event.service.empty() ? "host" : "instance", Importance::kRoutine};
 }
 
+// The typed command from its verb on, without the options that say nothing about the change.
+std::string plainCommand(const std::string& typed, const std::string& verb) {
+  std::istringstream words(typed.substr(typed.find(" " + verb + " ")));
+  std::vector<std::string> kept;
+  for (std::string word; words >> std::quoted(word, '\'');) {
+    const std::string name = word.substr(0, word.find('='));
+    const bool is_general =
+        name == "-i" || name == "--inventory" || name == "-o" || name == "--output";
+    if (is_general && name == word) words >> std::quoted(word, '\'');
+    if (!is_general && name != "-y" && name != "--yes") kept.push_back(word);
+  }
+  return fmt::format("{}", fmt::join(kept, " "));
+}
+
 // "deploy 1.0 → 1.1". If no version says what was done, the command does: "scale api 8".
 std::string changeSummary(const ops::ChangeRecord& change) {
-  constexpr std::string_view kProgram = "clusterctl ";
   if ((change.action == "scale" || change.action.ends_with("drain")) &&
-      change.command.starts_with(kProgram))
-    return change.command.substr(kProgram.size());
+      change.command.find(" " + change.action + " ") != std::string::npos)
+    return plainCommand(change.command, change.action);
   std::string text = change.action;
   if (!change.to.empty() && !change.from.empty() && change.from != change.to)
     text += fmt::format(" {} →", change.from);

@@ -242,7 +242,7 @@ protocol::DoctorReply examineHost(const Host& host, const std::string& proc) {
                      counted(dropped, "event")),
          "make room on its disk, or repair the disk");
   if (!host.state.problem().empty())
-    note(reply, host.state.problem() + ": a loss of power would undo the newest orders",
+    note(reply, host.state.problem() + ": a power loss would undo the latest starts and stops",
          "make room on its disk, or repair the disk");
   for (const std::string& problem : host.store.problems())
     if (!isMendedRecord(problem)) note(reply, problem, "deploying that version again writes it");

@@ -22,7 +22,8 @@ inline constexpr char kBuiltAttribute[] = "trusted.clusterctl.built";
 std::string imageTreeOf(const std::string& dir);
 bool hasBuiltAttribute(const std::string& tree);
 
-// The options that mount `tree` as lower layers, if the link "image" leads to it.
+// The overlayfs options that name the image's files as lower layers. They reach `tree` through a
+// symbolic link named "image", which the caller provides.
 [[nodiscard]] Result<std::string> lowerLayersOf(const std::string& tree);
 
 // The files of `tree` that a container could neither link nor move until their data is copied up.

@@ -1,5 +1,5 @@
-// Removes the trees of stand-ins that no container uses, because each takes an inode for every file
-// of its image.
+// An image is mounted from a tree with one placeholder for each of its files, which costs as many
+// inodes. This removes the trees that no container uses.
 #pragma once
 
 #include "shim/host.h"

@@ -19,7 +19,7 @@ void journalRequest(Storage& storage, const GenerationId& id, const protocol::Ca
 tl::unexpected<Error> refuseStart(Storage& storage, const protocol::InstanceRef& ref,
                                   const protocol::Caller& caller, const Error& why);
 
-inline constexpr char kRequestDone[] = "it is done";
+inline constexpr char kRequestDone[] = "the request took effect";
 
 // Answers once the state is on the disk. If it cannot be written, the error begins with `outcome`.
 template <typename T>
@@ -28,8 +28,8 @@ void answerDurably(Storage& storage, ReplyTo<T> done, T value, const char* outco
       [done = std::move(done), value = std::move(value), outcome](const Result<void>& written) {
         if (written) return done(value);
         done(fail(written.error().context(
-            fmt::format("{}, but the shim cannot save its state, so a loss of power would undo "
-                        "that; make room on the disk, or repair it",
+            fmt::format("{}, but a power loss would undo that, because the shim cannot save its "
+                        "state",
                         outcome))));
       });
 }

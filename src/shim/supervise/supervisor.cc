@@ -27,14 +27,14 @@ using protocol::StopReply;
 Generation::OnStarted answerStartDurably(Storage& storage, ReplyTo<protocol::StartReply> done) {
   return [&storage, done](const protocol::StartReply& reply) {
     answerDurably(storage, done, reply,
-                  reply.state == InstanceState::kReady ? kRequestDone : "it did not become ready");
+                  reply.state == InstanceState::kReady ? "it is ready" : "it was started and is not ready");
   };
 }
 
 // The handover mark is durable by itself, and the disk may be full.
 void answerStop(Storage& storage, bool in_handover, const ReplyTo<StopReply>& done,
                 const StopReply& reply) {
-  in_handover ? done(reply) : answerDurably(storage, done, reply);
+  in_handover ? done(reply) : answerDurably(storage, done, reply, "it has stopped");
 }
 
 void stopAll(const std::vector<Generation*>& generations,

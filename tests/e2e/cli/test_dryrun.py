@@ -48,9 +48,9 @@ class DryRunTest(Scenarios):
         """Arguments, exit status (that of the real one when it would not begin), and what is said."""
         out = os.path.join(self.c.directory, "new")
         return [
-            (["deploy", "web", "1.2.0"], 0, "replace as 1.2.0"),
+            (["deploy", "web", "1.2.0"], 0, "replace with version 1.2.0"),
             (["deploy", "web", "9.9.9"], 1, "not in the store"),
-            (["rollback", "web"], 0, "replace as 1.0.0"),
+            (["rollback", "web"], 0, "replace with version 1.0.0"),
             (["rollback", "web", "1.2.0"], 1, "never deployed successfully"),
             (["plan", "--out", out], 0, "would be saved"),
             (["apply"], 0, "2 to replace; dry run"),
@@ -333,7 +333,7 @@ class ForeseenTest(Scenarios):
         self.assertEqual(done.returncode, -9)
         text = self.c.run("--dry-run", "deploy", "left", "3.0.0").stdout
         self.assertIn("left: a rollout of 2.0.0 by ", text)
-        self.assertIn("stop and remove 1.0.0 (generation 1 is left over from an incomplete rollout)", text)
+        self.assertIn("stop and remove version 1.0.0 (generation 1 is left over from an incomplete rollout)", text)
         # Which one is published still: it goes on until another is.
         self.assertIn("left: would take over the lock that was left behind by", self.c.run("--dry-run", "stop", "left").stderr)
         self.c.run_faulty(1, "kill", "deploy", "left", "3.0.0", name="start")
@@ -358,7 +358,7 @@ class BareHostsTest(SharedCluster):
     def test_what_would_come_is_said(self):
         for arguments, code, text in (
                 (["bootstrap"], 0, "would be placed"),
-                (["deploy", "web", "1.0.0"], 0, "+ web/1 on host2: start as 1.0.0 (not there yet)"),
+                (["deploy", "web", "1.0.0"], 0, "+ web/1 on host2: start with version 1.0.0 (not there yet)"),
                 (["plan"], 0, "never deployed"),
                 (["apply"], 0, "nothing to do"),
                 (["restart", "web"], 64, "not deployed"),
@@ -376,7 +376,7 @@ class BareHostsTest(SharedCluster):
         self.c.run("bootstrap", "host1")
         done = self.c.run("deploy", "web", "1.0.0", "--dry-run")
         self.assertIn("host2: there is no shim yet; it would be placed in /opt/clusterctl", done.stderr)
-        self.assertIn("start as 1.0.0", done.stdout)
+        self.assertIn("start with version 1.0.0", done.stdout)
         self.assertFalse(os.path.exists(self.c.live_path(2)))
         self.c.run("unbootstrap", "host1", "-y")
 
@@ -423,7 +423,7 @@ class DeadShimTest(SharedCluster):
         done = self.c.run("deploy", "web", "1.0.0", "--force", "--dry-run")
         self.assertIn("host2: the shim in /opt/clusterctl does not run; its instances are unknown until it is started",
                       done.stderr)
-        self.assertIn("~ web/0 on host1: replace as 1.0.0", done.stdout)
+        self.assertIn("~ web/0 on host1: replace with version 1.0.0", done.stdout)
         self.assertIn("would be started", self.c.run("bootstrap", "--dry-run").stdout)
         done = self.c.run("unbootstrap", "--purge", "host2", "--dry-run")
         self.assertIn("host2: the shim, which does not run, and all that it has would be removed, and /opt/clusterctl "

@@ -159,7 +159,7 @@ class Documented(SharedCluster):
             process.send_signal(number)
         out, err = process.communicate(timeout=60)
         self.assertEqual(process.returncode, 130, out + err)
-        self.assertIn("; 1.0.0 is back", out + err)
+        self.assertIn("; version 1.0.0 is back", out + err)
         self.assertEqual(self.c.versions("timed"), ["1.0.0"] * 2)
         self.assertEqual(self.c.json("status", "timed")["services"]["timed"]["rolling_to"], "")
 

@@ -121,7 +121,7 @@ class WorkInProgressTest(DataCluster):
             flag.unlink()
             said = "".join(applying.communicate())
         self.assertEqual(applying.returncode, 0)
-        self.assertNotIn("was stopped before", said)
+        self.assertNotIn("was already stopped", said)
 
     def test_a_prune_keeps_what_a_command_or_another_environment_uses(self):
         c = self.c

@@ -23,7 +23,7 @@ class ApplyTest(Scenarios):
         before = self.pids("conf")
         self.c.edit("conf", "mode: \"0640\"}]", "mode: \"0640\"}]\nenv: {THREADS: \"4\"}")
         plan = self.c.run("plan", "conf").stdout
-        self.assertIn("~ conf/0 on host1: replace as 1.0.0 (environment THREADS)", plan)
+        self.assertIn("~ conf/0 on host1: replace with version 1.0.0 (environment THREADS)", plan)
         self.assertIn("wave 2 of 2", plan)
         self.assertIn("plan: 2 to replace", plan)
         self.assertEqual(self.pids("conf"), before)
@@ -47,7 +47,7 @@ class ApplyTest(Scenarios):
         before = self.pids("size")
         self.c.edit("size", "[host1, host2]", "[host1, host2, host3]")
         done = self.c.run("apply", "size")
-        self.assertIn("+ size/2 on host3: start as 1.0.0 (not there yet)", done.stdout)
+        self.assertIn("+ size/2 on host3: start with version 1.0.0 (not there yet)", done.stdout)
         now = self.pids("size")
         self.assertEqual({i: now[i] for i in before}, before)
         self.assertEqual(len(self.c.endpoints("size")), 3)
@@ -56,7 +56,7 @@ class ApplyTest(Scenarios):
         self.assertIn("-y", refused.stderr)
         self.assertEqual(len(self.c.endpoints("size")), 3)
         done = self.c.run("apply", "size", "-y")
-        self.assertIn("- size/2 on host3: stop and remove 1.0.0 (only 2 wanted)", done.stdout)
+        self.assertIn("- size/2 on host3: stop and remove version 1.0.0 (the service needs only 2 instances)", done.stdout)
         self.assertEqual(self.pids("size"), before)
         self.assertEqual(self.c.processes(3, "services/size/"), [])
 

@@ -108,7 +108,7 @@ class DeployTest(Scenarios):
         self.c.web("firstbad")
         self.c.release("firstbad", "1.0.0", mode="crash")
         done = self.c.run("deploy", "firstbad", "1.0.0", check=3)
-        self.assertIn("nothing of it runs", done.stdout)
+        self.assertIn("no instance runs", done.stdout)
         self.assertEqual(self.c.processes(1, "services/firstbad/"), [])
         self.assertEqual(self.c.instances("firstbad"), {})
 
@@ -199,7 +199,7 @@ class DeployTest(Scenarios):
         self.assertEqual(self.c.processes(1, "services/life/"), [])
         self.c.release("life", "1.1.0")
         done = self.c.run("deploy", "life", "1.1.0")
-        self.assertIn("stopped before", done.stdout)
+        self.assertIn("left stopped", done.stdout)
         self.assertEqual(self.c.processes(1, "services/life/"), [])
         self.c.run("start", "life/0")
         self.assertEqual(len(self.c.endpoints("life")), 2)

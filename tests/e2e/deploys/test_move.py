@@ -456,7 +456,7 @@ class MoveTest(Scenarios):
         finally:
             self.c.bed.heal(3)
         self.assertEqual(done.returncode, 5, done.stdout + done.stderr)
-        self.assertIn("lost/0 NOT wholly moved", done.stdout)
+        self.assertIn("lost/0 only partly moved", done.stdout)
         self.assertEqual(self.c.endpoints("lost"), before)
         self.assertEqual(len(self.c.processes(1, "services/lost/")), 1)
         self.c.run("apply", "-y", "lost")
@@ -477,7 +477,7 @@ class MoveTest(Scenarios):
         self.c.edit("tried", "drain: 1s", "drain: 1s, max_failures: 1")
         self.c.edit("tried", "[host1]", "[host2]")
         done = self.c.run("apply", "-y", "tried", check=2)
-        self.assertIn("1 failed and stays as it was", done.stdout)
+        self.assertIn("1 could not be changed", done.stdout)
         self.assertNotIn("applied everything", done.stdout)
         self.assertEqual(self.c.endpoints("tried"), before)
         self.assertIn("~ tried/0 from host1 to host2", self.c.run("plan", "tried").stdout)

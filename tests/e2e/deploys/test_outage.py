@@ -46,7 +46,7 @@ class Outage(Scenarios):
         for version in "2", "3":
             self.crash("app-worker", version)
         done = self.c.run("deploy", "app", "3", check=3)
-        self.assertIn("no instance of app-worker serves", done.stdout)
+        self.assertIn("app-worker now: no instance serves", done.stdout)
         self.assertEqual(self.c.versions("app-web"), ["2", "2"])
         self.c.run("rollback", "app")
         self.assertEqual(self.c.versions("app-web") + self.c.versions("app-worker"), ["1"] * 3)

@@ -54,7 +54,7 @@ class SideBySide(unittest.TestCase):
 
         self.set_round(3, meet=9)
         terminal = Terminal(self.c, "apply", "--parallel", 4)
-        terminal.until("".join(rf". {service}/0 on host\d: renew 1 [^\n]*\n" for service in SERVICES)
+        terminal.until("".join(rf". {service}/0 on host\d: replace, keeping version 1 [^\n]*\n" for service in SERVICES)
                        + "  0 of 4 services done, 4 in progress")
         terminal.type("\x03")
         terminal.until("apply: ended early")

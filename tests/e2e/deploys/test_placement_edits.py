@@ -80,7 +80,7 @@ class FilesAndProcesses(SharedCluster):
             self.describe("mail", shared=[], processes=dict.fromkeys(names, {}))
             self.c.release("mail", version)
             self.c.run("deploy", "mail", version)
-        self.assertIn("this undoes version 2 (back to 1)", self.c.run("rollback", "mail", check=5).stderr)
+        self.assertIn("rolling back from version 2 to 1", self.c.run("rollback", "mail", check=5).stderr)
         for _ in range(2):
             self.c.run("rollback", "mail", check=5)
             self.assertEqual(self.c.instances("mail-web")["mail-web/0"]["version"], "1")

@@ -128,7 +128,7 @@ class RolloutTest(Scenarios):
         self.assertEqual(first.returncode, 130)
         kept = self.c.versions("goeson").count("1.1.0")
         done = self.c.run("deploy", "goeson", "1.1.0", check=5)
-        self.assertIn("NOT rolled back: the changes of this run were undone, but goeson/0", done.stdout)
+        self.assertIn("the changes of this run were undone, but goeson/0", done.stdout)
         self.assertIn("to roll back, run 'clusterctl rollback goeson --change ", done.stdout)
         self.assertEqual(self.c.versions("goeson").count("1.1.0"), kept)
         self.assertEqual(self.c.json("status", "goeson", check=None)["services"]["goeson"]["rolling_to"], "1.1.0")
@@ -140,7 +140,7 @@ class RolloutTest(Scenarios):
         self.release_that_dies("budget", "index == 0")
         done = self.c.run("deploy", "budget", "1.1.0", check=2)
         self.assertIn("budget/0 on host1", done.stdout)
-        self.assertIn("1 failed and stays as it was", done.stdout)
+        self.assertIn("1 could not be changed", done.stdout)
         self.assertEqual(self.c.versions("budget"), ["1.0.0", "1.1.0", "1.1.0"])
         self.assertEqual(len(self.c.processes(1, "services/budget/")), 1)
 
@@ -168,7 +168,7 @@ class RolloutTest(Scenarios):
 
     def test_one_that_is_down_after_a_failure_within_the_budget_is_told(self):
         done = self.old_one_lost("told", "batch: 100%, order: stop-first, observe: 1s, max_failures: 1, drain: 1s", dies=0)
-        self.assertIn("told/0 on host1: the old generation 1 is not ready again", done.stdout)
+        self.assertIn("told/0 on host1: its old process did not become ready again", done.stdout)
         self.assertEqual(self.c.versions("told"), ["1.1.0", "1.1.0"])
         self.mend("told", 1)
         self.c.release("told", "1.2.0")
@@ -240,7 +240,7 @@ class RolloutTest(Scenarios):
         self.c.release("stubborn", "1.1.0")
         with socket.create_connection((endpoint["address"], endpoint["ports"]["main"]), timeout=20):
             done = self.c.run("deploy", "stubborn", "1.1.0")
-        self.assertIn("1 connection open after", done.stderr)
+        self.assertIn("1 connection still open after", done.stderr)
 
     def test_a_restart_obeys_upgrade_and_stops_at_the_canary_that_fails(self):
         self.web("rolling", "canary: 1, batch: 100%, drain: 1s")
@@ -744,7 +744,7 @@ class UnreachableTest(Scenarios):
                                     command=lambda: self.c.bed.exec(3, "pkill -KILL sshd"))
         self.assertEqual(done.returncode, 4, done.stdout + done.stderr)
         self.assertIn("leaves/0 moved: host3 → host2", done.stdout)
-        self.assertIn("leaves/0 on host3: not removed", done.stdout)
+        self.assertRegex(done.stdout, "leaves/0 on host3: .* completes its removal")
         self.assertEqual([e["host"] for e in self.c.endpoints("leaves")], ["host2"])
         self.c.bed.kill(3)
         self.c.bed.boot(3)
@@ -917,7 +917,7 @@ class AfterAKillTest(Scenarios):
         done = self.c.run("deploy", "half", "3.0.0", check=3)
         self.assertIn("all is as before: 1.0.0, but half/0 at 2.0.0", done.stdout)
         self.assertEqual(self.c.json("status", "half")["services"]["half"]["rolling_to"], "2.0.0")
-        self.assertIn("half: the interrupted rollout of 2.0.0", self.c.run("sync").stdout)
+        self.assertIn("half: the incomplete rollout of 2.0.0", self.c.run("sync").stdout)
         self.c.run("deploy", "half", "2.0.0")
         self.assertEqual(self.c.versions("half"), ["2.0.0"] * 2)
         self.assertEqual(self.c.json("status", "half")["services"]["half"]["rolling_to"], "")
@@ -951,7 +951,7 @@ class AfterAKillTest(Scenarios):
         self.assertNotIn("undone", said.stdout + said.stderr)
         _, done = self.c.run_faulty(1, "kill", "deploy", "undone", "2.0.0", name="start")
         self.assertEqual(done.returncode, -9)
-        self.assertIn("is undone: all that runs is at 1.0.0", self.c.run("sync").stderr)
+        self.assertIn("is rolled back: every running instance has version 1.0.0", self.c.run("sync").stderr)
         again = self.c.run("sync")
         self.assertNotIn("undone", again.stdout + again.stderr)
 

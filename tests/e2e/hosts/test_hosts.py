@@ -36,7 +36,7 @@ class HostsTest(unittest.TestCase):
         c.run("deploy", "web", "1.1.0", "--dry-run", check=4)
         c.run("retire", "web", "--dry-run", check=4)
         rehearsed = c.run("deploy", "web", "1.1.0", "--skip-unreachable", "--dry-run", check=4)
-        self.assertIn("web/0 on host2: replace as 1.1.0", rehearsed.stdout)
+        self.assertIn("web/0 on host2: replace with version 1.1.0", rehearsed.stdout)
         done = c.run("deploy", "web", "1.1.0", "--skip-unreachable", check=4)
         self.assertEqual(done.stderr.count("host3: skipped: "), 1)
         self.assertIn("skipped: host3", done.stdout)

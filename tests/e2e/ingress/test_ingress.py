@@ -228,7 +228,7 @@ class NewNameTest(IngressCase):
         self.ingress()
         self.assertIn(f"{SHOP} loses HTTPS", self.c.run("apply", check=64).stdout)
         self.assertTrue(self.all_serve(authority.root))
-        self.assertIn("--yes accepts that this turns HTTPS off", self.c.run("apply", "--yes").stderr)
+        self.assertIn("this turns HTTPS off; confirmed by --yes", self.c.run("apply", "--yes").stderr)
 
 
 class FirstCertificateTest(IngressCase):

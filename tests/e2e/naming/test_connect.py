@@ -108,7 +108,7 @@ class ConnectTest(Linked):
         [client] = c.json("clients", "shop-db")["clients"]
         before = c.instances("shop")["shop/0"]
         self.assertEqual((client["instance"], client["pid"], client["command"]), ("shop/0", before["pid"], "sleep"))
-        self.assertIn("1 connection open after", c.run("stop", "shop-db", "--yes").stderr)
+        self.assertIn("1 connection still open after", c.run("stop", "shop-db", "--yes").stderr)
 
         waiting = self.dial(port)
         self.await_link("shop", waiting=1, endpoints=0)

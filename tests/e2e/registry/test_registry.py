@@ -293,7 +293,7 @@ class ThreeHosts(RegistryTest):
         for host in (1, 2):
             c.bed.exec(host, "touch", "/tmp/sick")
         done = c.run("restart", "web", "--without-quorum", check=2)
-        self.assertRegex(done.stdout, r"0 of 2 instances done in .*, 1 not begun")
+        self.assertRegex(done.stdout, r"0 of 2 instances done in .*, 1 failed, 1 not attempted")
         self.assertEqual(c.instances("web", check=None)["web/1"]["state"], "ready")
 
     def test_what_is_ordered_without_a_quorum_ends_with_the_exit_status_for_what_happened(self):

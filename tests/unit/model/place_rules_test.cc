@@ -130,7 +130,8 @@ TEST_CASE("rules: the reason is the rule that beats the next best host") {
   PlaceWorld world({4, 4, 4});
   const Manifest& web = world.service("web", 1);
   world.host(3).size.disk = DiskSpace::kFull;
-  CHECK(firstChoice(world, web) == "goes to h1: that host is the first of equals in the inventory");
+  CHECK(firstChoice(world, web) ==
+        "goes to h1: of several equally good hosts, it is the first in the inventory");
   world.service("other", 1, 0, {1});
   CHECK(firstChoice(world, web) == "goes to h2: that host has the fewest instances");
   world.host(1).is_drained = world.host(2).is_drained = true;

@@ -270,7 +270,7 @@ TEST_CASE("the title of a wave folds the instances that the same is done to") {
   }
   const Plan plan = planRollout(input);
   REQUIRE(plan.waves.size() == 1);
-  CHECK(plan.waves[0].title == "s/[0-6,8-19] on host[1-7,9-20]: 1 → 2; s/7 on host8: renew 2");
+  CHECK(plan.waves[0].title == "s/[0-6,8-19] on host[1-7,9-20]: 1 → 2; s/7 on host8: replace, keeping version 2");
 }
 
 TEST_CASE("one that holds the port that the new one is to be passed stops first") {

@@ -67,7 +67,7 @@ TEST_CASE("steps become commands") {
   CHECK(stepsOf("- scale: {service: web, reset: true}\n")[0].arguments ==
         Words{"scale", "web", "--reset"});
   for (const char* keys : {"", ", count: 2, reset: true"})
-    CHECK(problemsOf(fmt::format("{{scale: {{service: web{}}}}}", keys)).find("either a count") !=
+    CHECK(problemsOf(fmt::format("{{scale: {{service: web{}}}}}", keys)).find("exactly one of") !=
           std::string::npos);
   CHECK(stepsOf("- signal: {signal: HUP, targets: web}\n")[0].arguments ==
         Words{"signal", "HUP", "web"});

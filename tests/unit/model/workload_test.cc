@@ -219,6 +219,11 @@ config:
   input.deploy_hooks = DeployHooks::kSkip;
   const Rendered rendered = mustRender(input);
 
+  SUBCASE("a file that the manifest and the inventory both name is mentioned once") {
+    const SecretSource file{SecretSource::Kind::kFile, "shop.env"};
+    CHECK(SecretSource{.kind = SecretSource::Kind::kEntry, .collections = {file, file}}.text() ==
+          "file shop.env");
+  }
   SUBCASE("only the used ones are needed, and the manifest's source wins") {
     const SecretSources needed = neededSecrets(inventory, app);
     CHECK(needed.size() == 2);

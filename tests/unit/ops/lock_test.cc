@@ -258,7 +258,7 @@ TEST_CASE("locks are listed with their holders") {
   CHECK(locks[0].service == "a");
   CHECK(locks[0].expired());
   CHECK(locks[0].holder.identity.ci_job == "https://ci/1");
-  CHECK(describeLock(locks[0]).ends_with(", last heard of 20 s ago)"));
+  CHECK(describeLock(locks[0]).ends_with(", last seen 20 s ago)"));
   registers.age = Millis(0);  // as where reading had to finish a half-done write
   CHECK(describeLock(readAllLocks(registers).value()[0]).find("heard of") == std::string::npos);
 }

@@ -25,6 +25,14 @@ TEST_CASE("timeline: repeated crashes of an instance fold, until it has run for 
   CHECK(rows[0].count + rows[2].count == 2);
 }
 
+TEST_CASE("timeline: a drain shows without the options for input and output") {
+  ops::HistoryEntry entry;
+  entry.change.action = "drain";
+  entry.change.command =
+      "clusterctl -i inventory drain host2 -o json --stop '--inventory=a b' --yes";
+  CHECK(timelineEntryOf(entry).text.starts_with("drain host2 --stop by "));
+}
+
 TEST_CASE("outages: what two masters saw is stored once, and what one saw twice is kept") {
   StoredEvents stored =
       mergeOutages({}, {eventAt(10, "host-down"), eventAt(20, "host-down")}, "master1");

@@ -98,7 +98,7 @@ TEST_CASE("scale-out: more instances start together, unless something asks for b
     CHECK(world.serving("svc").size() == 8);
     return std::ranges::count_if(outcome.trace, [](const std::string& line) {
       return line.starts_with("# svc/") &&
-             (line.ends_with(": start 1") || line.ends_with(": renew 1"));
+             (line.ends_with(": start version 1") || line.ends_with(", keeping version 1"));
     });
   };
   CHECK(waves_with("") == 2);  // a fake host has four CPUs, and so two starts at a time

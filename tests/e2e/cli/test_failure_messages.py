@@ -1,0 +1,70 @@
+"""A failed command says each thing once, and ends with what to type next and what serves. See simulated.py."""
+
+import unittest
+
+from simulated import Scenarios
+
+
+class FailureMessages(Scenarios):
+    def furnish(self):
+        for host in 1, 2, 3:
+            self.c.bed.ask("upgrade-shim", host=host)
+
+    def break_starts(self, is_broken):
+        usual = self.c.bed.behavior
+        self.c.bed.behavior = lambda process, host: (
+            {"crashes": True, "exit_status": 3} if is_broken(process["version"], host) else usual(process, host))
+
+    def last_lines(self, *command, check):
+        return self.c.run(*command, check=check).stdout.splitlines()[-3:]
+
+    def test_a_deploy_names_the_exit_once_and_counts_what_serves(self):
+        self.deployed("api", "1")
+        self.c.release("api", "2")
+        self.break_starts(lambda version, _host: version == "2")
+        said = self.c.run("deploy", "api", "2", check=3).stdout
+        self.assertEqual(said.count("exit status 3"), 1, said)
+        self.assertRegex(said, r"api now: 2 instances serve version 1\napi 2: failed .*; version 1 is back\n$")
+
+    def test_a_restart_ends_with_the_log_to_read_and_what_serves(self):
+        self.deployed("api", "1")
+        self.break_starts(lambda _version, _host: True)
+        advice, serving, result = self.last_lines("restart", "api", check=2)
+        self.assertEqual(advice, "next: clusterctl logs api/0 --host host1")
+        self.assertEqual(serving, "api now: 1 instance serves version 1")
+        self.assertRegex(result, "0 of 2 instances done in .*, 1 failed, 1 not attempted$")
+
+    def test_a_stop_on_a_full_host_says_that_the_instance_has_stopped(self):
+        self.deployed("api", "1")
+        self.c.bed.ask("fill-disk", host=2)
+        said = self.c.run("stop", "api/1", "--yes", check=2).stdout
+        self.assertIn("api/1 on host2: it has stopped, but a power loss would undo that", said)
+        self.assertIn("next: make room on host2, then repeat the command\napi now: 1 instance serves version 1", said)
+
+    def test_a_scale_does_not_call_a_host_down_on_which_an_instance_has_failed(self):
+        self.c.append("cluster.yaml", "groups: {pool: [host3]}\n")
+        self.deployed("api", "1", place="{group: pool, count: 1}")
+        self.break_starts(lambda _version, _host: True)
+        done = self.c.run("scale", "api", "2", check=3)
+        self.assertRegex(done.stderr, r"no host can take instance 1 \(host3: .*has failed there\)")
+        self.assertIn("api now: 1 instance serves version 1\napi: not scaled", done.stdout)
+
+    def test_a_failed_move_says_what_serves(self):
+        self.c.append("cluster.yaml", "groups: {pool: [host1, host3]}\n")
+        self.deployed("api", "1", place="{group: pool, count: 1}")
+        self.break_starts(lambda _version, _host: True)
+        self.assertEqual(self.last_lines("migrate", "api/0", "--to", "host3", check=3)[:2],
+                         ["next: fix the cause, then repeat the command", "api now: 1 instance serves version 1"])
+
+    def test_status_offers_one_rollback_for_several_crashing_instances(self):
+        self.deployed("api", "1", "2")
+        self.break_starts(lambda version, _host: version == "2")
+        for host in 1, 2:
+            self.c.bed.ask("kill-process", host=host, pid=self.c.bed.processes(host)[0]["pid"])
+        self.c.bed.ask("sleep", ms=6000)
+        said = self.c.run("status", check=None).stdout
+        self.assertEqual((said.count("has crashed"), said.count("clusterctl rollback api")), (2, 1), said)
+
+
+if __name__ == "__main__":
+    unittest.main()
