@@ -3,6 +3,7 @@
 host1 to host3 run etcd and PostgreSQL. host4 runs the clients, and has the repository.
 """
 
+import fcntl
 import json
 import os
 import re
@@ -39,15 +40,17 @@ for number in itertools.count(time.time_ns()):
 def patroni_modules():
     """Those of Debian 13. They are pure Python, and also run on Debian 12."""
     path = Path(BUILD_DIR, "patroni")
-    if not path.exists():
-        with tempfile.TemporaryDirectory(dir=BUILD_DIR) as scratch:
-            subprocess.run(["mmdebstrap", "--quiet", "--variant=extract", "--include=patroni", "trixie",
-                            f"{scratch}/root"], check=True, stdin=subprocess.DEVNULL)
-            os.mkdir(f"{scratch}/chosen")
-            for one in Path(scratch, "root/usr/lib/python3/dist-packages").iterdir():
-                if one.name.startswith(("patroni", "ydiff")):
-                    shutil.move(one, f"{scratch}/chosen")
-            os.rename(f"{scratch}/chosen", path)
+    with open(f"{path}.lock", "w") as lock:  # two tests may start at once
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        if not path.exists():
+            with tempfile.TemporaryDirectory(dir=BUILD_DIR) as scratch:
+                subprocess.run(["mmdebstrap", "--quiet", "--variant=extract", "--include=patroni", "trixie",
+                                f"{scratch}/root"], check=True, stdin=subprocess.DEVNULL)
+                os.mkdir(f"{scratch}/chosen")
+                for one in Path(scratch, "root/usr/lib/python3/dist-packages").iterdir():
+                    if one.name.startswith(("patroni", "ydiff")):
+                        shutil.move(one, f"{scratch}/chosen")
+                os.rename(f"{scratch}/chosen", path)
     return path
 
 
