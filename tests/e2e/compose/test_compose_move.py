@@ -76,7 +76,10 @@ class Move(ComposeTest):
     OPTIONS = CLUSTER_OPTIONS
 
     def visit(self, port, path="/", method="GET"):
-        response = fetch_plain(f"{self.c.bed.addr(1)}:{port}", "shop.test", path, method=method)
+        try:
+            response = fetch_plain(f"{self.c.bed.addr(1)}:{port}", "shop.test", path, method=method)
+        except ConnectionError:  # Compose returns before its proxy listens
+            return False
         return response.status == 200 and response.body.decode()
 
     def test_it_keeps_its_rows_and_uploads_and_a_copy_runs_beside_it(self):
