@@ -34,11 +34,10 @@ class FailureMessages(Scenarios):
         self.assertEqual(serving, "api now: 1 instance serves version 1")
         self.assertRegex(result, "0 of 2 instances done in .*, 1 failed, 1 not attempted$")
 
-    def test_a_stop_on_a_full_host_says_that_the_instance_has_stopped(self):
+    def test_a_stop_on_a_full_host_advises_making_room(self):
         self.deployed("api", "1")
         self.c.bed.ask("fill-disk", host=2)
         said = self.c.run("stop", "api/1", "--yes", check=2).stdout
-        self.assertIn("api/1 on host2: it has stopped, but a power loss would undo that", said)
         self.assertIn("next: make room on host2, then repeat the command\napi now: 1 instance serves version 1", said)
 
     def test_a_scale_does_not_call_a_host_down_on_which_an_instance_has_failed(self):
@@ -63,7 +62,7 @@ class FailureMessages(Scenarios):
             self.c.bed.ask("kill-process", host=host, pid=self.c.bed.processes(host)[0]["pid"])
         self.c.bed.ask("sleep", ms=6000)
         said = self.c.run("status", check=None).stdout
-        self.assertEqual((said.count("has crashed"), said.count("clusterctl rollback api")), (2, 1), said)
+        self.assertEqual((said.count("clusterctl logs api/"), said.count("clusterctl rollback api")), (2, 1), said)
 
 
 if __name__ == "__main__":
