@@ -18,7 +18,10 @@ std::string describeAfterFailure(const ops::Operation& operation,
     const Manifest* manifest = operation.inventory().findService(one.id.service);
     if (manifest != nullptr && !manifest->isJob()) services.insert(one.id.service);
   }
-  std::string text = nextStepAfter(mainFailure(failures), fate == FailedInstances::kStay);
+  const ops::InstanceFailure& first = mainFailure(failures);
+  std::string text = fate == FailedInstances::kStay || first.cause.code == Code::kNoSpace
+                         ? nextStepAfter(first, true)
+                         : examineHostText(first.host);
   for (const ServiceName& service : services)
     if (const auto peers = ops::observePeers(operation, service, given_up))
       text += servingText(service, peers->servingByVersion());

@@ -10,6 +10,7 @@
 
 namespace cctl::cli {
 
+// The new instances of a move or a scale are removed if they fail, and their host is the suspect.
 enum class FailedInstances { kStay, kAreRemoved };
 
 // Asks the hosts of the failed services, except the `skipped` and the lost ones. Empty without a

@@ -9,6 +9,7 @@
 #include "cli/exit_codes.h"
 #include "cli/processes.h"
 #include "cli/terminal/escape.h"
+#include "ops/state/supervision.h"
 #include "serve/alerts/alert_messages.h"
 #include "serve/alerts/alert_targets.h"
 #include "serve/alerts/test_alerts.h"
@@ -21,6 +22,9 @@ Result<int> listAlerts(Context& context) {
   const WallTime now = SystemClock().wall();
   CCTL_TRY(const serve::AlertState state, serve::readAlertState(operation->registers, now));
   CCTL_TRY(const auto silences, serve::readSilences(operation->registers, now));
+  if (const auto masters = ops::readSupervision(operation->registers);
+      masters && !masters->has_leader)
+    context.progress().warning("", "no master leads, so alerts are neither raised nor resolved");
   std::vector<serve::Alert> open;
   Table alerts({"SINCE", "EVENT", "ALERT"});
   for (const auto& [key, one] : state.open) {

@@ -106,8 +106,8 @@ Result<ops::LifecycleRequest> lifecycleRequest(Context& context, ops::Action act
   return request;
 }
 
-// The instances that failed, and those on reachable hosts that the command did not get to.
-std::string notDoneText(const ops::LifecycleOutcome& outcome) {
+// What became of the selected instances that are not done.
+std::string notDoneText(ops::Action action, const ops::LifecycleOutcome& outcome) {
   const auto count =
       std::count_if(outcome.selected.begin(), outcome.selected.end(), [&](const Placed& placed) {
         const auto is_it = [&](const auto& failure) { return failure.id == placed.instance; };
@@ -115,8 +115,16 @@ std::string notDoneText(const ops::LifecycleOutcome& outcome) {
                std::count(outcome.skipped.begin(), outcome.skipped.end(), placed.host) == 0 &&
                std::none_of(outcome.failures.begin(), outcome.failures.end(), is_it);
       });
-  return (outcome.failures.empty() ? "" : fmt::format(", {} failed", outcome.failures.size())) +
-         (count == 0 ? "" : fmt::format(", {} not attempted", count));
+  // A shim that cannot save its state stops the instance all the same.
+  const auto unsaved = std::ranges::count_if(outcome.failures, [&](const auto& one) {
+    return action == ops::Action::kStop && one.cause.code == Code::kNoSpace;
+  });
+  std::string text;
+  for (const auto& [number, what] : {std::pair(unsaved, "stopped but not saved"),
+                                     std::pair(std::ssize(outcome.failures) - unsaved, "failed"),
+                                     std::pair(count, "not attempted")})
+    if (number > 0) text += fmt::format(", {} {}", number, what);
+  return outcome.skipped.empty() ? text : text + "; skipped: " + foldHosts(outcome.skipped);
 }
 
 std::string selectionText(const ops::LifecycleRequest& request) {
@@ -203,7 +211,7 @@ Result<int> runLifecycle(Context& context, ops::Action action, const LifecycleOp
                           : fmt::format("{} {}: {} of {} done in {}{}\n", ops::actionName(action),
                                         selectionText(request), outcome.done.size(),
                                         counted(outcome.selected.size(), "instance"),
-                                        humanDuration(outcome.took), notDoneText(outcome));
+                                        humanDuration(outcome.took), notDoneText(action, outcome));
   context.print(text);
   return exit_code;
 }

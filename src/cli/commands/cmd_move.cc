@@ -7,6 +7,7 @@
 #include "cli/commands/instance_drain.h"
 #include "cli/commands/parallel_option.h"
 #include "cli/exit_codes.h"
+#include "cli/format/failure_summary.h"
 #include "cli/format/plan_text.h"
 #include "cli/format/report.h"
 #include "cli/processes.h"
@@ -67,7 +68,8 @@ std::string describeFailedMoves(const ops::Operation& operation,
   LeftOut failed;
   for (const ops::ServiceMoves& one : outcome.services)
     if (one.outcome) failed.add(*one.outcome);
-  return describeAfterFailure(operation, failed.failures, failed.hosts,
+  return (outcome.error ? errorBeyond(failed.failures, *outcome.error) : "") +
+         describeAfterFailure(operation, failed.failures, failed.hosts,
                               FailedInstances::kAreRemoved);
 }
 
@@ -134,7 +136,6 @@ Result<int> runMigrate(Context& context, const MigrateOptions& options) {
     return exit_code;
   }
   std::string text = movesText(outcome, request.dry_run, context.painter());
-  if (outcome.error) text += outcome.error->message + "\n";
   text += describeFailedMoves(*operation, outcome);
   if (request.dry_run)
     text += fmt::format("{}: dry run, nothing was changed\n", request.target);
@@ -300,7 +301,6 @@ Result<int> runDrain(Context& context, const DrainOptions& options) {
   }
   std::string text = movesText(outcome, request.dry_run, context.painter());
   text += stuckText(request, outcome);
-  if (outcome.error) text += outcome.error->message + "\n";
   context.print(text + describeFailedMoves(*operation, outcome) + drainResult(request, outcome));
   return exit_code;
 }

@@ -333,7 +333,9 @@ std::string appliedText(const ops::AppliedService& one) {
   if (error)
     return fmt::format(
         "{}: {}{}\n", name,
-        error->code == Code::kRolledBack ? "failed and rolled back: " : "did not finish: ",
+        error->code != Code::kRolledBack ? "did not finish: "
+        : one.outcome.failures.empty()   ? "not applied: "
+                                         : "failed and rolled back: ",
         error->message);
   if (one.version.empty() && !one.gone)
     return fmt::format("{}: there is nothing to apply yet\n", one.service);

@@ -156,20 +156,8 @@ int deployExitCode(const ops::DeployOutcome& outcome) {
   return failuresExitCode(outcome.failures, outcome.skipped);
 }
 
-// The lines of the error that do not repeat an instance's failure.
-std::string causeText(const ops::DeployOutcome& outcome) {
-  if (!outcome.error || outcome.error->code == Code::kCancelled || outcome.unrecorded) return "";
-  std::string_view rest = outcome.error->message;
-  for (const ops::InstanceFailure& one : outcome.failures) {
-    if (!rest.starts_with(one.text())) continue;
-    rest.remove_prefix(one.text().size());
-    rest.remove_prefix(std::min(rest.size(), rest.find_first_not_of("\n;, ")));
-    return rest.empty() ? "" : fmt::format("{}\n", rest);
-  }
-  return outcome.error->message + "\n";
-}
-
-std::string nextStepText(const ops::DeployRequest& request, const ops::DeployOutcome& outcome) {
+std::string nextStepText(const ops::DeployRequest& request, const ops::DeployOutcome& outcome,
+                         bool has_log) {
   if (!outcome.advice.empty()) return "next: " + outcome.advice + "\n";
   if (outcome.failures.empty() || (outcome.error && outcome.error->code == Code::kCancelled))
     return "";
@@ -177,7 +165,9 @@ std::string nextStepText(const ops::DeployRequest& request, const ops::DeployOut
   if (first.cause.code == Code::kNoSpace && outcome.plan.is_recovery && !outcome.error)
     return fmt::format("next: make room on {}; 'clusterctl sync' then says how to finish\n",
                        first.host);
-  const bool has_log = outcome.hasLogOf(first);
+  if (first.cause.code == Code::kNoSpace && outcome.error && !request.skip_unreachable)
+    return fmt::format("next: make room on {}, or add --skip-unreachable to go on without it\n",
+                       first.host);
   if (has_log || first.unreachable || first.cause.code == Code::kNoSpace)
     return nextStepAfter(first, has_log);
   if (isVersionOfCommit(request.version))
@@ -236,15 +226,21 @@ int showOutcomes(Context& context, const ops::DeployRequest& request,
   text += failureSummary(outcome.failures, is_verbose);
   if (const auto later = outcome.laterFailures(); !later.empty())
     text += failureSummary(later, is_verbose);
-  text += causeText(outcome) + evidenceText(outcome);
+  if (outcome.error && outcome.error->code != Code::kCancelled && !outcome.unrecorded)
+    text += errorBeyond(outcome.failures, *outcome.error);
+  text += evidenceText(outcome);
   if (context.inMaster() && !outcome.evidence.empty())
     text += fmt::format("that directory is on the master's machine, {}\n",
                         ops::currentIdentity().machine);
-  text += nextStepText(request, outcome) + waysRoundText(outcome.next);
+  const bool has_log = std::ranges::any_of(processes, [&](const ops::DeployOutcome& one) {
+    return !outcome.failures.empty() && one.hasLogOf(mainFailure(outcome.failures));
+  });
+  text += nextStepText(request, outcome, has_log) + waysRoundText(outcome.next);
   if (outcome.canary_waits && !outcome.error && !outcome.shares.empty())
     text += outcome.shares + "\n";
   if (jobs != nullptr && !outcome.error && !outcome.canary_waits) text += jobs->text;
-  if (outcome.serving) text += servingText(outcome.service, *outcome.serving);
+  for (const ops::DeployOutcome& one : processes)
+    if (one.serving) text += servingText(one.service, *one.serving);
   text += deployResult(request, outcome) + (timings != nullptr ? timings->text() : "");
   for (const std::string& url : urls) text += url + "\n";
   context.print(text);

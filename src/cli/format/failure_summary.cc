@@ -57,12 +57,27 @@ std::string failureSummary(const std::vector<ops::InstanceFailure>& failures, bo
   return unlisted == 0 ? text : text + fmt::format("and {}\n", counted(unlisted, "more failure"));
 }
 
+std::string errorBeyond(const std::vector<ops::InstanceFailure>& failures, const Error& error) {
+  std::string_view rest = error.message;
+  for (const ops::InstanceFailure& one : failures) {
+    if (!rest.starts_with(one.text())) continue;
+    rest.remove_prefix(one.text().size());
+    rest.remove_prefix(std::min(rest.size(), rest.find_first_not_of("\n;, ")));
+    break;
+  }
+  return rest.empty() ? "" : fmt::format("{}\n", rest);
+}
+
 const ops::InstanceFailure& mainFailure(const std::vector<ops::InstanceFailure>& failures) {
   return *std::ranges::min_element(failures, {}, &ops::InstanceFailure::unreachable);
 }
 
+std::string examineHostText(const HostName& host) {
+  return fmt::format("next: clusterctl doctor --limit {}\n", host);
+}
+
 std::string nextStepAfter(const ops::InstanceFailure& failure, bool has_log) {
-  if (failure.unreachable) return fmt::format("next: clusterctl doctor --limit {}\n", failure.host);
+  if (failure.unreachable) return examineHostText(failure.host);
   if (failure.cause.code == Code::kNoSpace)
     return fmt::format("next: make room on {}, then repeat the command\n", failure.host);
   if (!has_log) return "next: fix the cause, then repeat the command\n";

@@ -265,7 +265,7 @@ std::string HostChoice::explain() const {
   return fmt::format("goes to {}: {}", placed.host,
                      row != kRuleRows.end() ? row->merit
                      : rule ? "of several equally good hosts, it is the first in the inventory"
-                            : "no other host can take it");
+                            : "it is the only host that fits");
 }
 
 HostChooser::HostChooser(PlaceInput input, const Placement& own)

@@ -184,9 +184,10 @@ size_t stageOrWarn(Operation& operation, const Staging& staging, const std::vect
     if (error.code != Code::kCancelled)
       warnOfHost(
           operation, name, error,
-          fmt::format("did not get {0} {1} for {2}: {3}; repair the host, then run 'clusterctl "
-                      "deploy {0} {1}'",
-                      info.service, info.version, purpose, withoutHost(name, error.message)));
+          fmt::format(
+              "has no spare copy of {0} {1} for {2}: {3}; repair the host, then run 'clusterctl "
+              "deploy {0} {1}'",
+              info.service, info.version, purpose, withoutHost(name, error.message)));
   return names.size() - errors.size();
 }
 

@@ -294,7 +294,8 @@ void removeFailedAdditions(const Execution& run, Progress& progress) {
 }
 
 PlanOutcome notBegun() {
-  return {Error{Code::kRolledBack, "not begun, because a service before it failed"}, {}, {}, {}};
+  return {
+      Error{Code::kRolledBack, "not attempted, because a service before it failed"}, {}, {}, {}};
 }
 
 bool hasEndedEarly(const Progress& progress) { return progress.error || progress.spent; }

@@ -367,9 +367,9 @@ void undo(const Execution& run, Progress& progress) {
   keepRepaired(run, progress);
   const std::set<InstanceId>& repaired = progress.results.repaired;
   run.operation.events.phase(
-      fmt::format("{}rolling back {}{}", interrupted ? "interrupted: " : "",
+      fmt::format("{}rolling back {} of {}{}", interrupted ? "interrupted: " : "",
                   undoesEverything(progress, run.limits) ? "all changes" : "the step in progress",
-                  repaired.empty() ? "" : ", except for " + foldNames(repaired)));
+                  run.service(), repaired.empty() ? "" : ", except for " + foldNames(repaired)));
   const Plan plan = planUndo(progress, undoFrom(progress, run.limits));
   if (run.manifest().isReplicaSet()) return undoInTurns(run, plan, progress);
   const auto needs_peers = [&](const Wave& wave) { return keptByUndo(wave, progress) > 0; };

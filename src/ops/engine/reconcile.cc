@@ -135,10 +135,10 @@ Result<void> runRepairPlan(Operation& operation, Lease& lease, const RunSetting&
                       progress.error->message.substr(0, progress.error->message.find('\n'))));
     else if (failure != failures.end())
       operation.events.warning(
-          one.subject(),
-          fmt::format("{} on {}: {}",
-                      round.stage == Stage::kResume ? "does not come up" : "was not stopped",
-                      one.host, failure->problem));
+          one.subject(), fmt::format("{} on {}: {}",
+                                     round.stage == Stage::kResume ? "does not come up"
+                                                                   : "could not be cleaned up",
+                                     one.host, failure->problem));
     else
       noteRepaired(operation, one, result);
   }

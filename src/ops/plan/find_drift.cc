@@ -407,13 +407,11 @@ void checkRollout(const Snapshot& snapshot, Differences& found) {
   one.remedies = forOpenChange(factsOf(snapshot));
   one.repaired =
       desired.version.empty()
-          ? rollout + " is rolled back: no instance runs"
-          : withRemedies(
-                fmt::format("{} is {}: every running instance has version {}", rollout,
-                            desired.version == desired.rolling_to ? "closed" : "rolled back",
-                            desired.version),
-                {commandStep("See whether anything is left to do", "plan " + snapshot.service.str(),
-                             Aim::kInspect)});
+          ? rollout + " is closed: no instance runs"
+          : withRemedies(fmt::format("{} is closed: every running instance has version {}", rollout,
+                                     desired.version),
+                         {commandStep("See whether anything is left to do",
+                                      "plan " + snapshot.service.str(), Aim::kInspect)});
 }
 
 void checkSkips(const Facts& facts, Differences& found) {

@@ -172,7 +172,7 @@ std::map<HostName, Error> findKnownDown(registry::Registers& registers) {
   if (!supervision || !supervision->has_leader) return errors;
   for (const auto& [host, mark] : supervision->down)
     errors[host] = {Code::kUnreachable,
-                    fmt::format("{}: the master reports that it is down", host)};
+                    fmt::format("{}: the master reports that the host is down", host)};
   return errors;
 }
 

@@ -208,7 +208,7 @@ void AlertSender::deliver(Source& source, Message message) {
   const size_t dropped = record(source, message, delivery);
   lock.unlock();
   postTurn(Millis(0));  // stores the result, so that a successor does not send it again
-  const std::string name = targetName(rule);
+  const std::string name = targetName(*message.inventory, rule);
   const std::string what = counted(delivery.count, "alert");
   if (delivery.sent) {
     if (!is_routine) cluster_.log(fmt::format("{}: sent {}", name, what));
@@ -236,7 +236,7 @@ size_t AlertSender::record(Source& source, const Message& message, const AlertDe
   if (queue.keepsFailing()) {
     FailingTarget& target =
         state.failing.try_emplace(key, FailingTarget{.since = now}).first->second;
-    target.name = targetName(rule);
+    target.name = targetName(*message.inventory, rule);
     target.error = printable(delivery.sent.error().message, kLongestTargetError);
   }
   return dropExpired(state, key, now);

@@ -153,6 +153,16 @@ std::string targetName(const LeaderAlert& rule) {
   return fmt::format("webhook in line {}", rule.where.line);
 }
 
+std::string targetName(const Inventory& inventory, const LeaderAlert& rule) {
+  const auto is_webhook = [](const LeaderAlert& one) {
+    return std::holds_alternative<WebhookTarget>(one.target);
+  };
+  if (!is_webhook(rule)) return targetName(rule);
+  return fmt::format("webhook {} of {} in cluster.yaml",
+                     std::count_if(inventory.leader_alerts.data(), &rule + 1, is_webhook),
+                     std::ranges::count_if(inventory.leader_alerts, is_webhook));
+}
+
 WebhookKind targetKind(const LeaderAlert& rule, const SecretValues& secrets) {
   const auto* target = std::get_if<WebhookTarget>(&rule.target);
   if (target == nullptr) return WebhookKind::kPlain;

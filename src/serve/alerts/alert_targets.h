@@ -11,6 +11,8 @@ namespace cctl::serve {
 std::string targetKey(const LeaderAlert& rule);
 // For logs. It has no part of a URL, which may be a secret.
 std::string targetName(const LeaderAlert& rule);
+// The same for a master, whose copy of cluster.yaml has other lines. `rule` is in `inventory`.
+std::string targetName(const Inventory& inventory, const LeaderAlert& rule);
 
 // kPlain for a program, for mail, and for a URL whose secret is missing.
 WebhookKind targetKind(const LeaderAlert& rule, const SecretValues& secrets);

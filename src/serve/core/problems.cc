@@ -22,9 +22,18 @@ constexpr size_t kMostStepsOfHost = 10;
 NextStep stepWithoutLeader(const ClusterSnapshot& cluster) {
   const auto installed = cluster.services.find(ServiceName(kMasterService));
   if (installed == cluster.services.end()) return stepOf(Remedy::kExamineHosts);
-  return ops::stoppedIndexes(installed->second->desired).empty()
-             ? stepOf(Remedy::kInstallMasters)
-             : stepOf(Remedy::kStartMasters, kMasterService);
+  const ops::Desired& masters = installed->second->desired;
+  const auto is_unreachable = [&](const auto& placed) {
+    const HostState state = cluster.stateOf(placed.second).value_or(HostState::kUp);
+    return state != HostState::kUp && state != HostState::kConnecting &&
+           state != HostState::kShimDown;
+  };
+  if (!masters.placement.empty() && std::ranges::all_of(masters.placement, is_unreachable))
+    return ops::forLostHost({.service = installed->first, .desired = masters, .lacks_host = true},
+                            HostName(masters.placement.begin()->second))
+        .front();
+  return ops::stoppedIndexes(masters).empty() ? stepOf(Remedy::kInstallMasters)
+                                              : stepOf(Remedy::kStartMasters, kMasterService);
 }
 
 void addMasterProblems(const ClusterSnapshot& cluster, ClusterProblems& problems) {

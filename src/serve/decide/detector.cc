@@ -145,8 +145,8 @@ HostVerdict Detector::judge(const HostName& name, const Watched& host, Millis no
                         fmt::join(host.found_silent, ", "))};
   if (quiet >= downAfter() * kPatienceWithoutWitness)
     return {name, HostState::kDown,
-            fmt::format("silent for {}, and no other host could probe it{}", humanDuration(silence),
-                        error)};
+            fmt::format("silent for {}, which no other host has confirmed or denied{}",
+                        humanDuration(silence), error)};
   if (silence >= downAfter() && host.answer != HostState::kSuspect)
     return {name, host.answer, answerText(host.answer) + error};
   const bool is_pending = host.state == HostState::kUp || host.state == HostState::kConnecting;

@@ -19,19 +19,19 @@ void journalRequest(Storage& storage, const GenerationId& id, const protocol::Ca
 tl::unexpected<Error> refuseStart(Storage& storage, const protocol::InstanceRef& ref,
                                   const protocol::Caller& caller, const Error& why);
 
-inline constexpr char kRequestDone[] = "the request took effect";
-
-// Answers once the state is on the disk. If it cannot be written, the error begins with `outcome`.
+// Answers once the state is on the disk. If it cannot be written, the error begins with `outcome`,
+// which says what has happened to the instance all the same.
 template <typename T>
-void answerDurably(Storage& storage, ReplyTo<T> done, T value, const char* outcome = kRequestDone) {
-  storage.whenDurable(
-      [done = std::move(done), value = std::move(value), outcome](const Result<void>& written) {
-        if (written) return done(value);
-        done(fail(written.error().context(
-            fmt::format("{}, but a power loss would undo that, because the shim cannot save its "
-                        "state",
-                        outcome))));
-      });
+void answerDurably(Storage& storage, ReplyTo<T> done, T value, const char* outcome = nullptr) {
+  storage.whenDurable([done = std::move(done), value = std::move(value),
+                       outcome](const Result<void>& written) {
+    if (written) return done(value);
+    const char* cause = "the shim cannot save its state";
+    done(fail(written.error().context(
+        outcome == nullptr
+            ? cause
+            : fmt::format("{}, but a power loss would undo that, because {}", outcome, cause))));
+  });
 }
 
 }  // namespace cctl::shim

@@ -27,14 +27,14 @@ using protocol::StopReply;
 Generation::OnStarted answerStartDurably(Storage& storage, ReplyTo<protocol::StartReply> done) {
   return [&storage, done](const protocol::StartReply& reply) {
     answerDurably(storage, done, reply,
-                  reply.state == InstanceState::kReady ? "it is ready" : "it was started and is not ready");
+                  reply.state == InstanceState::kReady ? "the instance is ready" : "the instance has started and is not ready");
   };
 }
 
 // The handover mark is durable by itself, and the disk may be full.
 void answerStop(Storage& storage, bool in_handover, const ReplyTo<StopReply>& done,
                 const StopReply& reply) {
-  in_handover ? done(reply) : answerDurably(storage, done, reply, "it has stopped");
+  in_handover ? done(reply) : answerDurably(storage, done, reply, "the instance has stopped");
 }
 
 void stopAll(const std::vector<Generation*>& generations,
@@ -343,7 +343,7 @@ void Supervisor::forget(const protocol::ForgetRequest& request, Done<StopReply> 
     if (auto marked = setHandover(**instance, true); !marked) return done(fail(marked.error()));
   (*instance)->held = true;  // in case the shim dies before all has ended
   storage_.touch();
-  journalRequest(storage_, {ref}, request.caller, "forget");
+  journalRequest(storage_, {ref}, request.caller, "remove");
   const bool in_handover = (*instance)->in_handover;
   const auto remove = [=, this](const Result<StopReply>& reply) {
     if (!reply) return done(reply);

@@ -377,7 +377,7 @@ class ClientsTest(WithRepository):
         self.c.text("deploy", service)
         self.in_storage(notes, "mkdir up; echo picture >up/first; echo mine >.key; "
                         "sqlite3 db 'insert into t values (1)'; sqlite3 queue 'insert into t values (2)'; "
-                        "echo film >up/video; touch -d yesterday .key up/*")
+                        "echo film >up/video; touch -d yesterday .key queue up/*")
         notes.back_up()
         self.in_storage(notes, "sqlite3 db 'delete from t'; echo later | tee up/first >second")
         return notes

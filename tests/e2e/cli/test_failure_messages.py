@@ -26,6 +26,30 @@ class FailureMessages(Scenarios):
         self.assertEqual(said.count("exit status 3"), 1, said)
         self.assertRegex(said, r"api now: 2 instances serve version 1\napi 2: failed .*; version 1 is back\n$")
 
+    def test_a_deploy_of_an_application_counts_what_serves_of_each_process(self):
+        self.c.web("app", more="processes: {web: {}, worker: {place: {hosts: [host3]}}}\n")
+        for version in "1", "2":
+            self.c.release("app", version)
+            for process in "app-web", "app-worker":
+                self.c.bed.programs[process, version] = self.c.bed.programs["app", version]
+        self.c.run("deploy", "app", "1")
+        self.break_starts(lambda version, host: version == "2" and host == 3)
+        said = self.c.run("deploy", "app", "2", check=3).stdout
+        self.assertIn("next: clusterctl logs app-worker/0 --host host3\n", said)
+        self.assertIn("app-web now: 2 instances serve version 1\napp-worker now: 1 instance serves version 1", said)
+
+    def test_a_deploy_that_meets_a_full_host_advises_an_option_that_works(self):
+        self.deployed("api", "2", "1")
+        self.c.bed.ask("fill-disk", host=2)
+        refused = self.c.run("deploy", "api", "2", check=None)
+        self.assertIn("add --skip-unreachable", refused.stdout + refused.stderr)
+        said = self.c.run("deploy", "api", "2", "--skip-unreachable", check=2).stdout
+        self.assertIn("api now: 1 instance serves version 1, and 1 instance serves version 2", said)
+
+    def test_alerts_warns_that_no_master_leads(self):
+        self.deployed("api", "1")
+        self.assertIn("no master leads", self.c.run("alerts").stderr)
+
     def test_a_restart_ends_with_the_log_to_read_and_what_serves(self):
         self.deployed("api", "1")
         self.break_starts(lambda _version, _host: True)
@@ -38,6 +62,7 @@ class FailureMessages(Scenarios):
         self.deployed("api", "1")
         self.c.bed.ask("fill-disk", host=2)
         said = self.c.run("stop", "api/1", "--yes", check=2).stdout
+        self.assertIn("1 stopped but not saved", said)
         self.assertIn("next: make room on host2, then repeat the command\napi now: 1 instance serves version 1", said)
 
     def test_a_scale_does_not_call_a_host_down_on_which_an_instance_has_failed(self):
@@ -53,7 +78,7 @@ class FailureMessages(Scenarios):
         self.deployed("api", "1", place="{group: pool, count: 1}")
         self.break_starts(lambda _version, _host: True)
         self.assertEqual(self.last_lines("migrate", "api/0", "--to", "host3", check=3)[:2],
-                         ["next: fix the cause, then repeat the command", "api now: 1 instance serves version 1"])
+                         ["next: clusterctl doctor --limit host3", "api now: 1 instance serves version 1"])
 
     def test_status_offers_one_rollback_for_several_crashing_instances(self):
         self.deployed("api", "1", "2")

@@ -135,7 +135,7 @@ TEST_CASE("rules: the reason is the rule that beats the next best host") {
   world.service("other", 1, 0, {1});
   CHECK(firstChoice(world, web) == "goes to h2: that host has the fewest instances");
   world.host(1).is_drained = world.host(2).is_drained = true;
-  CHECK(firstChoice(world, web) == "goes to h3: no other host can take it");
+  CHECK(firstChoice(world, web) == "goes to h3: it is the only host that fits");
 }
 
 TEST_CASE("rules: only an instance that was there returns to an overcommitted host") {

@@ -1,6 +1,8 @@
 #include <doctest/doctest.h>
 
 #include "base/append.h"
+#include "model/config/master_service.h"
+#include "ops/advice/remedies.h"
 #include "serve/alerts/alert_ledger.h"
 #include "serve/alerts/alert_messages.h"
 #include "serve/alerts/alert_targets.h"
@@ -94,6 +96,27 @@ TEST_CASE_FIXTURE(AlertWorld, "alerts: a failing target is a problem") {
   REQUIRE(problems.size() == 1);
   CHECK(problems[0].kindName() == "undelivered");
   CHECK(problems[0].text == "the leader cannot send alerts by exec /bin/page: no such program");
+}
+
+TEST_CASE("alerts: a master names a webhook by its position, not by the line of its own copy") {
+  Inventory inventory;
+  inventory.leader_alerts.resize(3);
+  inventory.leader_alerts[0].target = WebhookTarget{};
+  inventory.leader_alerts[1].target = ExecTarget{{"/bin/page"}};
+  inventory.leader_alerts[2].target = WebhookTarget{};
+  CHECK(targetName(inventory, inventory.leader_alerts[1]) == "exec /bin/page");
+  CHECK(targetName(inventory, inventory.leader_alerts[2]) == "webhook 2 of 2 in cluster.yaml");
+}
+
+TEST_CASE_FIXTURE(AlertWorld, "alerts: with the only master's host lost, the advice replaces it") {
+  cluster.deploy(kMasterService, 1);
+  cluster.model().updateMaster([](MasterView& master) { master.leader.clear(); });
+  cluster.setHostState("host1", HostState::kSuspect);
+  const ClusterProblems problems = currentProblems(summarize(cluster.model().snapshot(), now));
+  const auto problem = std::ranges::find(problems, ProblemKind::kNoLeader, &ClusterProblem::kind);
+  REQUIRE(problem != problems.end());
+  CHECK(ops::instructionOf(problem->next.front()) ==
+        "change serve.hosts, then run clusterctl serve --install --skip-unreachable");
 }
 
 TEST_CASE_FIXTURE(AlertWorld, "alerts: a promised failover that fails is corrected once") {
