@@ -2,18 +2,15 @@
 
 import unittest
 
-from simulated import Scenarios
+from simulated import SimulatedFaults
 
 
-class FailureMessages(Scenarios):
-    def furnish(self):
-        for host in 1, 2, 3:
-            self.c.bed.ask("upgrade-shim", host=host)
-
+class FailureMessages(SimulatedFaults):
     def break_starts(self, is_broken):
         usual = self.c.bed.behavior
         self.c.bed.behavior = lambda process, host: (
-            {"crashes": True, "exit_status": 3} if is_broken(process["version"], host) else usual(process, host))
+            {"crashes": True, "exit_status": 3} if is_broken(process["service"], process["version"])
+            else usual(process, host))
 
     def last_lines(self, *command, check):
         return self.c.run(*command, check=check).stdout.splitlines()[-3:]
@@ -21,7 +18,7 @@ class FailureMessages(Scenarios):
     def test_a_deploy_names_the_exit_once_and_counts_what_serves(self):
         self.deployed("api", "1")
         self.c.release("api", "2")
-        self.break_starts(lambda version, _host: version == "2")
+        self.break_starts(lambda _service, version: version == "2")
         said = self.c.run("deploy", "api", "2", check=3).stdout
         self.assertEqual(said.count("exit status 3"), 1, said)
         self.assertRegex(said, r"api now: 2 instances serve version 1\napi 2: failed .*; version 1 is back\n$")
@@ -33,7 +30,7 @@ class FailureMessages(Scenarios):
             for process in "app-web", "app-worker":
                 self.c.bed.programs[process, version] = self.c.bed.programs["app", version]
         self.c.run("deploy", "app", "1")
-        self.break_starts(lambda version, host: version == "2" and host == 3)
+        self.break_starts(lambda service, version: (service, version) == ("app-worker", "2"))
         said = self.c.run("deploy", "app", "2", check=3).stdout
         self.assertIn("next: clusterctl logs app-worker/0 --host host3\n", said)
         self.assertIn("app-web now: 2 instances serve version 1\napp-worker now: 1 instance serves version 1", said)
@@ -52,7 +49,7 @@ class FailureMessages(Scenarios):
 
     def test_a_restart_ends_with_the_log_to_read_and_what_serves(self):
         self.deployed("api", "1")
-        self.break_starts(lambda _version, _host: True)
+        self.break_starts(lambda *_: True)
         advice, serving, result = self.last_lines("restart", "api", check=2)
         self.assertEqual(advice, "next: clusterctl logs api/0 --host host1")
         self.assertEqual(serving, "api now: 1 instance serves version 1")
@@ -68,7 +65,7 @@ class FailureMessages(Scenarios):
     def test_a_scale_does_not_call_a_host_down_on_which_an_instance_has_failed(self):
         self.c.append("cluster.yaml", "groups: {pool: [host3]}\n")
         self.deployed("api", "1", place="{group: pool, count: 1}")
-        self.break_starts(lambda _version, _host: True)
+        self.break_starts(lambda *_: True)
         done = self.c.run("scale", "api", "2", check=3)
         self.assertRegex(done.stderr, r"no host can take instance 1 \(host3: .*has failed there\)")
         self.assertIn("api now: 1 instance serves version 1\napi: not scaled", done.stdout)
@@ -76,13 +73,13 @@ class FailureMessages(Scenarios):
     def test_a_failed_move_says_what_serves(self):
         self.c.append("cluster.yaml", "groups: {pool: [host1, host3]}\n")
         self.deployed("api", "1", place="{group: pool, count: 1}")
-        self.break_starts(lambda _version, _host: True)
+        self.break_starts(lambda *_: True)
         self.assertEqual(self.last_lines("migrate", "api/0", "--to", "host3", check=3)[:2],
                          ["next: clusterctl doctor --limit host3", "api now: 1 instance serves version 1"])
 
     def test_status_offers_one_rollback_for_several_crashing_instances(self):
         self.deployed("api", "1", "2")
-        self.break_starts(lambda version, _host: version == "2")
+        self.break_starts(lambda _service, version: version == "2")
         for host in 1, 2:
             self.c.bed.ask("kill-process", host=host, pid=self.c.bed.processes(host)[0]["pid"])
         self.c.bed.ask("sleep", ms=6000)

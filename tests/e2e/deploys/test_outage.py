@@ -9,17 +9,13 @@ import unittest
 
 import sudoku_front
 from harness import TOP, Cluster, namespaces_permitted, wait_for
-from simulated import Scenarios
+from simulated import SimulatedFaults
 
 SOLVER, WEB = "sudoku-solver", "web-server"
 PROCESSES = "processes: {web: {}, worker: {place: {hosts: [host2]}}}\n"
 
 
-class Outage(Scenarios):
-    def furnish(self):
-        for host in 1, 2, 3:
-            self.c.bed.ask("upgrade-shim", host=host)
-
+class Outage(SimulatedFaults):
     def crash(self, service, version):
         """From now on, this version of the service crashes."""
         usual = self.c.bed.behavior

@@ -258,3 +258,12 @@ class Scenarios(ClusterTest):
             self.c = self.enterClassContext(Cluster(self.HOSTS, **self.OPTIONS))
             self.furnish()
             type(self).shared = self.c
+
+
+class SimulatedFaults(ClusterTest):
+    """Tests whose faults only simulated hosts have. They never run on test hosts. Each shim is the current one."""
+
+    def setUp(self):
+        self.c = self.enterContext(SimCluster(self.HOSTS))
+        for host in range(1, self.HOSTS + 1):
+            self.c.bed.ask("upgrade-shim", host=host)
