@@ -353,7 +353,7 @@ class MoveTest(Scenarios):
                 heal = self.out_of_reach(3)
                 self.c.run(*first, check=None)
                 if then[0] == "stop":
-                    self.assertIn("may still run there", self.c.run(*then, check=4).stderr)
+                    self.assertIn("old instances may run there", self.c.run(*then, check=4).stderr)
                     self.c.run("verify", "orphan", check=4)
                     self.c.run("start", "orphan", check=None)
                 heal()

@@ -707,7 +707,7 @@ class FullDisk(RegistryTest):
         for _ in range(3):
             told = c.run("deploy", "web", "1.0.0", "--force").stderr
         # It was reached, and what is wrong with it is said.
-        self.assertRegex(told, "warning: host2: reached, but .*No space left.*make room")
+        self.assertRegex(told, "warning: host2: could not save the new endpoints.*No space left.*make room")
         self.assertNotRegex(told, "not told|did not receive|was not updated|not published to")
         # What it could not write down, it has done: clients are sent there again.
         before = c.get(c.endpoints("there")[0])[1]["pid"]
