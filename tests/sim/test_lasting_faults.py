@@ -22,6 +22,10 @@ class LastingFaults(unittest.TestCase):
     def test_a_rollback_ends_an_outage_beside_a_broken_host(self):
         self.check(Story("plain", 3, "order: start-first", "broken host", 2, "everywhere", False, "rollback"))
 
+    def test_the_advice_leads_past_a_bad_host_and_a_bad_previous_version(self):
+        for trouble, victim in ("dead host", 0), ("no new start", 1):
+            self.check(Story("stateful", 2, "batch: 1", trouble, victim, "everywhere", True, "rollback"))
+
     def test_a_few_days(self):
         self.check_seeds("1-4")
 

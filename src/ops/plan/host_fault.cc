@@ -19,8 +19,10 @@ Remedies adviseOnHost(const Planned& planned, const Snapshot& now, const Placeme
   bool has_peer = false;
   bool peer_serves = false;
   bool serves = false;
+  bool is_one_out = false;  // stopped, or on an unreachable host
   for (const Placed& one : placementOf(now.service, now.desired)) {
     const Standing standing = standingOf(now, one);
+    is_one_out |= standing.isStopped() || !now.hosts.contains(one.host);
     if (standing.isStopped()) continue;
     if (one.host == host) there.push_back(one);
     has_peer |= one.host != host;
@@ -28,7 +30,7 @@ Remedies adviseOnHost(const Planned& planned, const Snapshot& now, const Placeme
   }
   if (there.empty()) return manifest.place.count && has_peer ? forBadSpareHost(host) : Remedies();
   // If nothing serves although an instance is out already, a second bad host is unlikely.
-  const bool has_other_cause = serves || !stoppedIndexes(now.desired).empty();
+  const bool has_other_cause = serves || is_one_out;
   if (!has_peer || (!peer_serves && has_other_cause)) return {};
   // Its other instances may have taken the change.
   if (is_recorded) there = failed;
@@ -61,6 +63,11 @@ Remedies adviseOnFailures(const Planned& planned, const Snapshot& now,
   if (!is_recorded && planned.intent.is_rollback && blames_target)
     appendTo(steps, forBadRollbackTarget(factsOf(now, planned.intent.setting.inventory),
                                          planned.intent.setting.version));
+  // An instance that was stopped on a suspicion may have the only good host.
+  if (const auto stopped = stoppedIndexes(now.desired);
+      !is_recorded && !stopped.empty() && findServing(now).empty())
+    steps.push_back(
+        serviceStep("Try the stopped instance too", "start", {now.service, *stopped.begin()}));
   return steps;
 }
 

@@ -176,8 +176,9 @@ upgrade: {{{self.story.upgrade}, observe: 1s, drain: 1s}}
         self.set_up()
         self.strike()
         wish, goal = self.first_command()
-        worker_has_no_room = (story.kind, story.trouble, self.hosts[story.victim]) == ("application", "full disk", 3)
-        if worker_has_no_room and story.wish == "hotfix":
+        # Only a recovery goes on past a process that cannot start, and none goes on without the release.
+        blocks = story.trouble == "full disk" or (story.trouble == "no new start" and story.outage != "everywhere")
+        if blocks and (story.kind, story.wish, self.hosts[story.victim]) == ("application", "hotfix", 3):
             goal = None  # the worker has no other host, so no good host can take a new release of it
         good_hosts = {host for index, host in self.hosts.items() if index != story.victim}
         must_be_quick = (goal and story.outage == "everywhere" and "stateful" not in KINDS[story.kind]

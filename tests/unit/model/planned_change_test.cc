@@ -61,7 +61,7 @@ TEST_CASE("each change is told with its reason") {
   CHECK(told(planned({at(0, "b")}, {running(0, "a")})) ==
         Lines{"move s/0 on b: it belongs on b now"});
   CHECK(told(planned({at(0, "a")}, {running(0, "a"), running(1, "a")})) ==
-        Lines{"remove s/1 on a: only 1 wanted"});
+        Lines{"remove s/1 on a: the service needs only 1 instance"});
   CHECK(told(planned({at(0, "b")}, {running(0, "a"), running(0, "b")})) ==
         Lines{"stop-stray s/0 on a: it belongs on b now"});
   CHECK(told(planned({at(0, "b")}, {running(0, "a")}, {0})) ==  // and is stopped there
@@ -131,5 +131,5 @@ TEST_CASE("what is taken out of the registry alone is a removal") {
   all.input.manifest = &all.manifest;
   all.plan = planRollout(all.input);
   CHECK(told(all) ==
-        Lines{"remove s/1 on b: only 1 wanted, not seen there: only the registry is updated"});
+        Lines{"remove s/1 on b: the service needs only 1 instance, not seen there: only the registry is updated"});
 }
