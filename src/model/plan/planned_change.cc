@@ -2,8 +2,6 @@
 
 #include <algorithm>
 
-#include "base/text.h"
-
 namespace cctl {
 namespace {
 
@@ -89,8 +87,8 @@ PlannedChange changeFor(const PlanInput& input, const Placed& placed) {
 }
 
 std::string fewerText(const PlanInput& input) {
-  return input.placement.empty() ? "the service needs no instance"
-                                 : "the service needs only " + counted(input.placement.size(), "instance");
+  return input.placement.empty() ? "none wanted"
+                                 : fmt::format("only {} wanted", input.placement.size());
 }
 
 PlannedChange unseenRemoval(const PlanInput& input, const Placed& entry) {
@@ -134,7 +132,7 @@ PlannedChange strayOf(const PlanInput& input, const OldGeneration& stray) {
           stray.host,
           {},
           observed == input.observed.end() ? input.version : observed->version,
-          {fmt::format("generation {} is left over from an incomplete rollout", stray.generation)},
+          {fmt::format("generation {} is left over from an incomplete roll-out", stray.generation)},
           {}};
 }
 

@@ -333,7 +333,7 @@ class ForeseenTest(Scenarios):
         self.assertEqual(done.returncode, -9)
         text = self.c.run("--dry-run", "deploy", "left", "3.0.0").stdout
         self.assertIn("left: a rollout of 2.0.0 by ", text)
-        self.assertIn("stop and remove version 1.0.0 (generation 1 is left over from an incomplete rollout)", text)
+        self.assertIn("stop and remove version 1.0.0 (generation 1 is left over from an incomplete roll-out)", text)
         # Which one is published still: it goes on until another is.
         self.assertIn("left: would take over the lock that was left behind by", self.c.run("--dry-run", "stop", "left").stderr)
         self.c.run_faulty(1, "kill", "deploy", "left", "3.0.0", name="start")

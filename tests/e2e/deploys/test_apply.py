@@ -56,7 +56,7 @@ class ApplyTest(Scenarios):
         self.assertIn("-y", refused.stderr)
         self.assertEqual(len(self.c.endpoints("size")), 3)
         done = self.c.run("apply", "size", "-y")
-        self.assertIn("- size/2 on host3: stop and remove version 1.0.0 (the service needs only 2 instances)", done.stdout)
+        self.assertIn("- size/2 on host3: stop and remove version 1.0.0 (only 2 wanted)", done.stdout)
         self.assertEqual(self.pids("size"), before)
         self.assertEqual(self.c.processes(3, "services/size/"), [])
 

@@ -61,7 +61,7 @@ TEST_CASE("each change is told with its reason") {
   CHECK(told(planned({at(0, "b")}, {running(0, "a")})) ==
         Lines{"move s/0 on b: it belongs on b now"});
   CHECK(told(planned({at(0, "a")}, {running(0, "a"), running(1, "a")})) ==
-        Lines{"remove s/1 on a: the service needs only 1 instance"});
+        Lines{"remove s/1 on a: only 1 wanted"});
   CHECK(told(planned({at(0, "b")}, {running(0, "a"), running(0, "b")})) ==
         Lines{"stop-stray s/0 on a: it belongs on b now"});
   CHECK(told(planned({at(0, "b")}, {running(0, "a")}, {0})) ==  // and is stopped there
@@ -89,7 +89,7 @@ TEST_CASE("a change carries the files that differ or are new, a stray its genera
   stray.current = false;
   const Planned strays = planned({at(0, "a")}, {running(0, "a"), stray});
   CHECK(told(strays) ==
-        Lines{"stop-stray s/0 on a: generation 2 is left over from an incomplete rollout"});
+        Lines{"stop-stray s/0 on a: generation 2 is left over from an incomplete roll-out"});
   stray.version = Version("0");
   const Planned beside = planned({at(0, "a")}, {running(0, "a", false), stray});
   const std::vector<PlannedChange> changes = changesOf(beside.input, beside.plan);
@@ -131,5 +131,5 @@ TEST_CASE("what is taken out of the registry alone is a removal") {
   all.input.manifest = &all.manifest;
   all.plan = planRollout(all.input);
   CHECK(told(all) ==
-        Lines{"remove s/1 on b: the service needs only 1 instance, not seen there: only the registry is updated"});
+        Lines{"remove s/1 on b: only 1 wanted, not seen there: only the registry is updated"});
 }
