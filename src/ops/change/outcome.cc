@@ -99,11 +99,9 @@ DeployOutcome combineOutcomes(const DeployOutcomes& outcomes) {
     all.canary_waits |= one.canary_waits;
     if (all.unfinished.empty()) all.unfinished = one.unfinished;
     const bool is_down = one.serving && one.serving->empty() && !one.plan.empty();
-    if (is_down || severityOf(one.error) > severityOf(all.error)) {
-      all.service = one.service;
-      all.serving = one.serving;
-    }
-    if (severityOf(one.error) <= severityOf(all.error)) continue;
+    const bool is_worse = severityOf(one.error) > severityOf(all.error);
+    if (is_down || is_worse) all.serving = one.serving;
+    if (!is_worse) continue;
     all.error = one.error;
     all.unrecorded = one.unrecorded;
     all.interrupted_as_before = one.interrupted_as_before;
