@@ -138,7 +138,7 @@ class ChangeTest(Scenarios):
         process.wait()
         done = self.c.run("restart", "left")
         self.assertIn("took over the lock that was left behind by", done.stderr)
-        self.assertRegex(done.stderr, r"left/0: stopping generation 2 \(1.1.0\) on host1, left over")
+        self.assertRegex(done.stderr, r"left/0: stopping generation 2 \(version 1.1.0\) on host1, left over")
         self.assertIn("the incomplete rollout of 1.1.0", done.stderr)
         self.assertIn("is closed: every running instance has version 1.0.0", done.stderr)
         self.assertEqual(self.c.processes(1, "services/left/1.1.0/"), [])

@@ -192,7 +192,7 @@ class Operators(TeamCase):
             lines = c.run("deploy", "noisy", "2", check=3).stdout.splitlines()
             self.assertLessEqual(len(lines), 24)
             self.assertIn("    line200", lines)
-            return lines[-2]
+            return lines[-3]  # before what serves, and the result
 
         self.assertIn("run 'clusterctl deploy noisy 2' again", next_step())
         c.release("noisy", "1")
