@@ -120,9 +120,10 @@ std::string notDoneText(ops::Action action, const ops::LifecycleOutcome& outcome
     return action == ops::Action::kStop && one.cause.code == Code::kNoSpace;
   });
   std::string text;
-  for (const auto& [number, what] : {std::pair(unsaved, "stopped but not saved"),
-                                     std::pair(std::ssize(outcome.failures) - unsaved, "failed"),
-                                     std::pair(count, "not attempted")})
+  for (const auto& [number, what] :
+       {std::pair(unsaved, "stopped, but a power loss would start it again"),
+        std::pair(std::ssize(outcome.failures) - unsaved, "failed"),
+        std::pair(count, "not attempted")})
     if (number > 0) text += fmt::format(", {} {}", number, what);
   return outcome.skipped.empty() ? text : text + "; skipped: " + foldHosts(outcome.skipped);
 }

@@ -346,9 +346,8 @@ std::string appliedText(const ops::AppliedService& one) {
   // The failures after the rollout come last, and have left no instance as it was.
   const std::vector<ops::InstanceFailure>& failures = one.outcome.failures;
   text +=
-      leftAloneText({failures.begin(), failures.end() - std::ssize(one.outcome.laterFailures())});
-  if (!one.outcome.skipped.empty())
-    text += fmt::format("; skipped: {}", foldHosts(one.outcome.skipped));
+      leftAloneText({failures.begin(), failures.end() - std::ssize(one.outcome.laterFailures())},
+                    one.outcome.skipped);
   return text + "\n";
 }
 

@@ -82,7 +82,7 @@ std::string deployResult(const ops::DeployRequest& request, const ops::DeployOut
     return fmt::format(
         "{0}: the canary is ready after {1}, and waits{2}\n'clusterctl deploy {0}' finishes the "
         "rollout, and 'clusterctl rollback {3} --change {4}' ends it\n",
-        what, took, leftAloneText(outcome.failures), request.service, outcome.change);
+        what, took, leftAloneText(outcome.failures, {}), request.service, outcome.change);
   if (!outcome.error && request.canary_only)
     return fmt::format("{}: no canary was started, because no instance of it would change\n", what);
   if (!outcome.error) {
@@ -98,8 +98,7 @@ std::string deployResult(const ops::DeployRequest& request, const ops::DeployOut
           outcome.ready, counted(static_cast<size_t>(outcome.instances), "instance"));
     if (!outcome.plan.held.empty())
       text += fmt::format(", {} left stopped", outcome.plan.held.size());
-    text += leftAloneText(outcome.failures);
-    if (!outcome.skipped.empty()) text += fmt::format("; skipped: {}", foldHosts(outcome.skipped));
+    text += leftAloneText(outcome.failures, outcome.skipped);
     if (outcome.post_deploy)
       text += "; post_deploy did not succeed, and the same deploy runs it again";
     return text + "\n";
@@ -163,8 +162,10 @@ std::string nextStepText(const ops::DeployRequest& request, const ops::DeployOut
     return "";
   const ops::InstanceFailure& first = mainFailure(outcome.failures);
   if (first.cause.code == Code::kNoSpace && outcome.plan.is_recovery && !outcome.error)
-    return fmt::format("next: make room on {}; 'clusterctl sync' then says how to finish\n",
-                       first.host);
+    return fmt::format(
+        "next: make room on {}, and run 'clusterctl sync', which prints the command that updates "
+        "that host\n",
+        first.host);
   if (first.cause.code == Code::kNoSpace && outcome.error && !request.skip_unreachable)
     return fmt::format("next: make room on {}, or add --skip-unreachable to go on without it\n",
                        first.host);
@@ -247,8 +248,13 @@ int showOutcomes(Context& context, const ops::DeployRequest& request,
   return exit_code;
 }
 
+// Empty after a failure, when it would read as a success.
 std::string rollbackDifferenceText(const ServiceName& service,
                                    const ops::RollbackOutcome& outcome) {
+  if (std::ranges::any_of(outcome.processes, [](const ops::DeployOutcome& one) {
+        return one.error || !one.failures.empty();
+      }))
+    return "";
   const std::string& before = outcome.processes.front().previous_version;
   std::vector<std::string> parts;
   if (before != outcome.version.str())

@@ -27,7 +27,7 @@ std::string sharedChangeText(const ops::ServicePlan& plan) {
     lines.insert(fmt::format("    {} {}{} ({})\n", change.kind == ChangeKind::kStart ? "+" : "~",
                              changeName(change.kind),
                              plan.deployed == plan.version.str() ? "" : " as " + plan.version.str(),
-                             printable(fmt::format("{}", fmt::join(change.why, "; ")))));
+                             printable(reasonsText(change))));
   }
   if (lines.empty()) return "";
   std::string text;

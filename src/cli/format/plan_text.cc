@@ -40,16 +40,16 @@ std::string placeText(const PlannedChange& change) {
 struct StepWords {
   std::string operator()(const StartStep&) const { return "start, wait until ready"; }
   std::string operator()(const ObserveStep& step) const {
-    return step.duration.count() > 0 ? "observe " + humanDuration(step.duration)
-                                     : "check that all are ready";
+    return step.duration.count() > 0 ? "observe for " + humanDuration(step.duration)
+                                     : "check that the new processes are ready";
   }
   std::string operator()(const RestartStep&) const { return "restart"; }
   std::string operator()(const PublishStep&) const { return "publish"; }
   std::string operator()(const WithdrawStep&) const { return "withdraw"; }
   std::string operator()(const DrainStep& step) const {
-    return "drain up to " + humanDuration(step.most);
+    return "drain for up to " + humanDuration(step.most);
   }
-  std::string operator()(const StopStep&) const { return "stop the old"; }
+  std::string operator()(const StopStep&) const { return "stop the old processes"; }
   std::string operator()(const ForgetStep&) const { return "remove from the host"; }
   std::string operator()(const MarkStep&) const { return "record"; }
   std::string operator()(const ReloadStep& step) const {
@@ -141,6 +141,16 @@ std::string diffText(const std::vector<PlannedChange>& changes, const Painter& p
   return diffText(all, painter);
 }
 
+// Saved plans are compared by their reasons, so the stored words must stay as they were released.
+std::string reasonsText(const PlannedChange& change) {
+  constexpr std::string_view kVariable = "environment ";
+  std::vector<std::string> reasons = change.why;
+  for (std::string& reason : reasons)
+    if (reason.starts_with(kVariable))
+      reason = fmt::format("environment variable {} changed", reason.substr(kVariable.size()));
+  return fmt::format("{}", fmt::join(reasons, "; "));
+}
+
 std::string changeText(const PlannedChange& change, const Painter& painter) {
   const Mark mark = markOf(change.kind);
   const bool ends = change.kind == ChangeKind::kRemove || change.kind == ChangeKind::kStray;
@@ -149,7 +159,7 @@ std::string changeText(const PlannedChange& change, const Painter& painter) {
                            "  {} {} {}: {} {} ({})", mark.sign, change.id, placeText(change),
                            ends ? "stop and remove" : changeName(change.kind),
                            (ends ? "version " : "with version ") + change.version.str(),
-                           fmt::join(change.why, "; ")))) +
+                           reasonsText(change)))) +
          "\n";
 }
 

@@ -13,7 +13,10 @@ namespace cctl::cli {
 
 // "  + web/2 on host3: start 1.1.0 (not there yet)\n"
 std::string changeText(const PlannedChange& change, const Painter& painter);
-// "start → publish → drain 2 s → stop the old"
+// "environment variable MODE changed; it is not ready"
+std::string reasonsText(const PlannedChange& change);
+
+// "start → publish → drain for up to 2 s → stop the old processes"
 std::string stepsText(const Wave& wave);
 // The changes of a plan, wave by wave, with the steps of each; then what is left alone.
 std::string planText(const PlanInput& input, const Plan& plan, const Painter& painter);

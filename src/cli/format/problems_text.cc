@@ -70,7 +70,7 @@ Json problemListJson(const serve::ClusterProblems& problems) {
 
 std::string leaderText(const ops::Supervision& supervision) {
   return supervision.has_leader
-             ? fmt::format("master {} leads\n", printableLine(supervision.leader.name))
+             ? fmt::format("leading master: {}\n", printableLine(supervision.leader.name))
              : "";
 }
 

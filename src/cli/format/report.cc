@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cstdlib>
 #include <nlohmann/json.hpp>
+#include <set>
 
 #include "cli/exit_codes.h"
 #include "model/core/escape_sequences.h"
@@ -71,18 +72,21 @@ void LeftOut::add(const ops::DeployOutcome& outcome) {
   hosts.insert(hosts.end(), outcome.skipped.begin(), outcome.skipped.end());
 }
 
-std::string leftAloneText(const std::vector<ops::InstanceFailure>& failures) {
-  const auto lost = static_cast<size_t>(
-      std::count_if(failures.begin(), failures.end(),
-                    [](const ops::InstanceFailure& failure) { return failure.unreachable; }));
+std::string leftAloneText(const std::vector<ops::InstanceFailure>& failures,
+                          std::vector<HostName> skipped) {
+  std::multiset<HostName> lost;
+  for (const ops::InstanceFailure& failure : failures)
+    if (failure.unreachable) lost.insert(failure.host);
   const auto renewed =
       static_cast<size_t>(std::ranges::count(failures, true, &ops::InstanceFailure::is_renewed));
-  const size_t failed = failures.size() - lost - renewed;
+  const size_t failed = failures.size() - lost.size() - renewed;
   std::string text = renewed > 0 ? fmt::format(", {} failed after the change", renewed) : "";
   if (failed > 0) text += fmt::format(", {} could not be changed", failed);
-  if (lost > 0)
-    text += fmt::format(", {} on {} lost", lost, lost == 1 ? "a host that was" : "hosts that were");
-  return text;
+  if (!lost.empty())
+    text += fmt::format(", {} unreachable on {}", lost.size(),
+                        foldHosts(std::vector(lost.begin(), lost.end())));
+  std::erase_if(skipped, [&](const HostName& host) { return lost.contains(host); });
+  return skipped.empty() ? text : text + "; skipped: " + foldHosts(skipped);
 }
 
 std::string foldHosts(const std::vector<HostName>& hosts) { return foldNames(hosts); }

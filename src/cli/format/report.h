@@ -46,8 +46,9 @@ struct LeftOut {
   int exitCode() const { return failuresExitCode(failures, hosts); }
 };
 
-// ", 2 failed and stay as they were, 1 on a host that was lost"; empty: none.
-std::string leftAloneText(const std::vector<ops::InstanceFailure>& failures);
+// ", 2 could not be changed, 1 unreachable on host2; skipped: host3"; empty: none.
+std::string leftAloneText(const std::vector<ops::InstanceFailure>& failures,
+                          std::vector<HostName> skipped);
 
 // "host[1-3]"
 std::string foldHosts(const std::vector<HostName>& hosts);

@@ -244,7 +244,7 @@ struct HostChooser::Table {
       case PlaceRule::kDrained:
         return "drained";
       case PlaceRule::kAvoided:
-        return "the instance is leaving it, or has failed there";
+        return "the instance has failed there, or is being moved away";
       case PlaceRule::kPerHost:
         return "`per_host` is reached";
       case PlaceRule::kOwnPort:
@@ -402,8 +402,8 @@ Result<Placing> placeAll(const PlaceInput& input, Placement previous) {
     const std::optional<HostChoice> choice = chooser.chooseHost({service, index});
     if (!choice)
       return fail(Code::kBadInput,
-                  "{}: no host can take instance {} ({}); add hosts to `place` in its manifest",
-                  service, index, chooser.explainExclusions());
+                  "no host can take {}/{} ({}); add hosts to `place` in its manifest", service,
+                  index, chooser.explainExclusions());
     hosts[index] = choice->placed.host;
     chooser.add(choice->placed.host);
     placing.choices.push_back(*choice);

@@ -73,8 +73,8 @@ Result<void> pushSpec(Operation& operation, const ServiceName& service, const st
     if (!replies[i]) errors.emplace(hosts[i]->name, replies[i].error());
   if (errors.empty()) return {};
   return fail(codeOf(countAsAway(errors)),
-              "nothing was started or stopped: could not store the spec on {}",
-              hostErrorsText(errors));
+              "nothing was started or stopped: could not store the spec of {} on {}",
+              service, hostErrorsText(errors));
 }
 
 std::vector<HostName> hostsToAsk(const Inventory& inventory, const Desired& desired) {

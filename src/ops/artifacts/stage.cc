@@ -185,8 +185,8 @@ size_t stageOrWarn(Operation& operation, const Staging& staging, const std::vect
       warnOfHost(
           operation, name, error,
           fmt::format(
-              "has no spare copy of {0} {1} for {2}: {3}; repair the host, then run 'clusterctl "
-              "deploy {0} {1}'",
+              "did not get the release {0} {1}, which {2} would need: {3}; repair the host, then "
+              "run 'clusterctl deploy {0} {1}'",
               info.service, info.version, purpose, withoutHost(name, error.message)));
   return names.size() - errors.size();
 }
@@ -264,7 +264,11 @@ void stageOnStandbys(Operation& operation, const Staging& staging,
   std::erase_if(names, [&](const HostName& name) {
     return skipped.contains(name) || operation.inventory().findHost(name) == nullptr;
   });
-  if (stageOrWarn(operation, staging, names, "failover") > 0 || !placed.empty()) return;
+  if (!names.empty())
+    operation.events.phase(fmt::format("pushing {} {} to {}, in case of a failover",
+                                       staging.release.info.service, staging.release.info.version,
+                                       counted(names.size(), "other host")));
+  if (stageOrWarn(operation, staging, names, "a failover") > 0 || !placed.empty()) return;
   const std::string spec =
       hiddenVariablesIn(operation.inventory(), staging.manifest).empty() ? staging.spec : "";
   const Staging stored{.release = staging.release,

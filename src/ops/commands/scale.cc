@@ -119,7 +119,9 @@ Result<Placement> placeAdded(Operation& operation, const Resizing& resizing,
                        before);
     return placing ? placing->chosenHosts() : std::vector<HostName>();
   });
-  if (!placing) return fail(Code::kRefused, "nothing was changed: {}", placing.error().message);
+  if (!placing)
+    return fail(Code::kRefused, "{}{}", bad.empty() ? "nothing was changed: " : "",
+                placing.error().message);
   for (const HostChoice& choice : placing->choices) reportChoice(operation, choice);
   Placement added = instancesNotIn(placing->placement, before);
   // An instance whose host has left the place keeps its index, which may lie above a gap.
@@ -261,7 +263,7 @@ void growElsewhere(Operation& operation, const ScaleRequest& request, ScaleOutco
     const Result<ScaleOutcome> more = resize(operation, request, bad);
     if (!more) {
       operation.events.warning(request.service.str(),
-                               "could not try another host: " + more.error().message);
+                               "cannot try another host: " + more.error().message);
       break;
     }
     all.add(*more);

@@ -167,7 +167,7 @@ Result<void> drainConnections(Operation& operation, const std::vector<OldGenerat
                                          cancel));
   }
   if (open && open->total > 0)
-    operation.events.step("",
+    operation.events.step(manifest.service.str(),
                           fmt::format("{} still open after {}; not waiting longer{} ({})",
                                       counted(static_cast<size_t>(open->total), "connection"),
                                       humanDuration(since(begun)), cutRequestsText(proxied),

@@ -183,8 +183,8 @@ Result<void> checkOtherHosts(const Execution& run, const Progress& progress) {
       return fail(Code::kFailed, "{} is down, so {} cannot be replaced there", host,
                   waiting->instance);
     operation.warnOnce(host.str(),
-                       fmt::format("down; the rollout of {} continues, and failover waits until "
-                                   "it has ended",
+                       fmt::format("is down; the rollout of {} continues, and failover waits for "
+                                   "the end of the rollout",
                                    run.service()));
   }
   return {};

@@ -407,11 +407,13 @@ void checkRollout(const Snapshot& snapshot, Differences& found) {
   one.remedies = forOpenChange(factsOf(snapshot));
   one.repaired =
       desired.version.empty()
-          ? rollout + " is closed: no instance runs"
-          : withRemedies(fmt::format("{} is closed: every running instance has version {}", rollout,
-                                     desired.version),
-                         {commandStep("See whether anything is left to do",
-                                      "plan " + snapshot.service.str(), Aim::kInspect)});
+          ? rollout + " is recorded as ended, because no instance runs"
+          : withRemedies(
+                fmt::format(
+                    "{} is recorded as ended, because every running instance has version {}",
+                    rollout, desired.version),
+                {commandStep("See whether anything is left to do", "plan " + snapshot.service.str(),
+                             Aim::kInspect)});
 }
 
 void checkSkips(const Facts& facts, Differences& found) {

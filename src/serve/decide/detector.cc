@@ -141,17 +141,17 @@ HostVerdict Detector::judge(const HostName& name, const Watched& host, Millis no
             "it has booted without its shim, so it runs no service" + error};
   if (quiet >= downAfter() && !host.found_silent.empty())
     return {name, HostState::kDown,
-            fmt::format("silent for {}, and {} got no answer from its sshd", humanDuration(silence),
-                        fmt::join(host.found_silent, ", "))};
+            fmt::format("no heartbeat for {}, and {} got no answer from its sshd",
+                        humanDuration(silence), fmt::join(host.found_silent, ", "))};
   if (quiet >= downAfter() * kPatienceWithoutWitness)
     return {name, HostState::kDown,
-            fmt::format("silent for {}, which no other host has confirmed or denied{}",
+            fmt::format("no heartbeat for {}, and no other host could check on it{}",
                         humanDuration(silence), error)};
   if (silence >= downAfter() && host.answer != HostState::kSuspect)
     return {name, host.answer, answerText(host.answer) + error};
   const bool is_pending = host.state == HostState::kUp || host.state == HostState::kConnecting;
   return {name, is_pending ? HostState::kSuspect : host.state,
-          fmt::format("silent for {}", humanDuration(silence))};
+          fmt::format("no heartbeat for {}", humanDuration(silence))};
 }
 
 // Hosts that are up, starting at a place that depends on the suspect. Neighbors in the inventory

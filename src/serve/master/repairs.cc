@@ -362,7 +362,8 @@ void Repairs::recordFailures(const Differences& due, const Result<ops::Reconcile
           std::ranges::count(outcome.stuck, one.id, &Placed::instance) > 0)
         why = stuckText(outcome);
       for (const ops::InstanceFailure& failure : outcome.failures)
-        if (failure.id == one.id) why = fmt::format("on {}: {}", failure.host, failure.problem);
+        if (failure.id == one.id)
+          why = fmt::format("its replacement on {} failed: {}", failure.host, failure.problem);
     }
     if (!why.empty())
       obstacles_.add({.kind = ObstacleKind::kFailedFailover,

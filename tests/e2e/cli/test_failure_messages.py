@@ -23,6 +23,13 @@ class FailureMessages(SimulatedFaults):
         self.assertEqual(said.count("exit status 3"), 1, said)
         self.assertRegex(said, r"api now: 2 instances serve version 1\napi 2: failed .*; version 1 is back\n$")
 
+    def test_a_failed_rollback_does_not_announce_the_version_as_its_result(self):
+        self.deployed("api", "1", "2")
+        self.break_starts(lambda _service, version: version == "1")
+        said = self.c.run("rollback", "api", check=3).stdout
+        self.assertNotIn("version 2 → 1", said)
+        self.assertIn("api now: 2 instances serve version 2", said)
+
     def test_a_deploy_of_an_application_counts_what_serves_of_each_process(self):
         self.c.web("app", more="processes: {web: {}, worker: {place: {hosts: [host3]}}}\n")
         for version in "1", "2":
@@ -59,7 +66,7 @@ class FailureMessages(SimulatedFaults):
         self.deployed("api", "1")
         self.c.bed.ask("fill-disk", host=2)
         said = self.c.run("stop", "api/1", "--yes", check=2).stdout
-        self.assertIn("1 stopped but not saved", said)
+        self.assertIn("1 stopped, but a power loss would start it again", said)
         self.assertIn("next: make room on host2, then repeat the command\napi now: 1 instance serves version 1", said)
 
     def test_a_scale_does_not_call_a_host_down_on_which_an_instance_has_failed(self):
@@ -67,7 +74,7 @@ class FailureMessages(SimulatedFaults):
         self.deployed("api", "1", place="{group: pool, count: 1}")
         self.break_starts(lambda *_: True)
         done = self.c.run("scale", "api", "2", check=3)
-        self.assertRegex(done.stderr, r"no host can take instance 1 \(host3: .*has failed there\)")
+        self.assertRegex(done.stderr, r"another host: no host can take \w+/1 \(host3: the instance has failed there")
         self.assertIn("api now: 1 instance serves version 1\napi: not scaled", done.stdout)
 
     def test_a_failed_move_says_what_serves(self):

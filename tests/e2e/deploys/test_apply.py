@@ -23,7 +23,7 @@ class ApplyTest(Scenarios):
         before = self.pids("conf")
         self.c.edit("conf", "mode: \"0640\"}]", "mode: \"0640\"}]\nenv: {THREADS: \"4\"}")
         plan = self.c.run("plan", "conf").stdout
-        self.assertIn("~ conf/0 on host1: replace with version 1.0.0 (environment THREADS)", plan)
+        self.assertIn("~ conf/0 on host1: replace with version 1.0.0 (environment variable THREADS changed)", plan)
         self.assertIn("wave 2 of 2", plan)
         self.assertIn("plan: 2 to replace", plan)
         self.assertEqual(self.pids("conf"), before)

@@ -78,7 +78,9 @@ TEST_CASE_FIXTURE(StagingWorld, "stage: a shim that knows no offers gets everyth
 TEST_CASE_FIXTURE(StagingWorld, "stage: an unreachable failover host causes only a warning") {
   manifest.failover = FailoverPolicy{};
   world.host(2).cut = true;
-  CHECK(stage().warned("host2: has no spare copy of svc 1 for failover"));
+  const Outcome staged = stage();
+  CHECK(staged.text().find("other hosts, in case of a failover") != std::string::npos);
+  CHECK(staged.warned("host2: did not get the release svc 1, which a failover would need"));
   CHECK_FALSE(isStagedOn(2));
   CHECK(isStagedOn(3));
 }
