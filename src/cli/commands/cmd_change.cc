@@ -106,8 +106,8 @@ Result<ops::LifecycleRequest> lifecycleRequest(Context& context, ops::Action act
   return request;
 }
 
-// What became of the selected instances that are not done.
-std::string notDoneText(ops::Action action, const ops::LifecycleOutcome& outcome) {
+// "1 of 2 instances done in 2 s, 1 failed"
+std::string countedOutcomeText(ops::Action action, const ops::LifecycleOutcome& outcome) {
   const auto count =
       std::count_if(outcome.selected.begin(), outcome.selected.end(), [&](const Placed& placed) {
         const auto is_it = [&](const auto& failure) { return failure.id == placed.instance; };
@@ -119,12 +119,15 @@ std::string notDoneText(ops::Action action, const ops::LifecycleOutcome& outcome
   const auto unsaved = std::ranges::count_if(outcome.failures, [&](const auto& one) {
     return action == ops::Action::kStop && one.cause.code == Code::kNoSpace;
   });
-  std::string text;
-  for (const auto& [number, what] :
-       {std::pair(unsaved, "stopped, but a power loss would start it again"),
-        std::pair(std::ssize(outcome.failures) - unsaved, "failed"),
-        std::pair(count, "not attempted")})
+  std::string text =
+      fmt::format("{} of {} done in {}", std::ssize(outcome.done) + unsaved,
+                  counted(outcome.selected.size(), "instance"), humanDuration(outcome.took));
+  for (const auto& [number, what] : {std::pair(std::ssize(outcome.failures) - unsaved, "failed"),
+                                     std::pair(count, "not attempted")})
     if (number > 0) text += fmt::format(", {} {}", number, what);
+  if (unsaved > 0)
+    text += fmt::format(", but a reboot may start {} again",
+                        counted(static_cast<size_t>(unsaved), "instance"));
   return outcome.skipped.empty() ? text : text + "; skipped: " + foldHosts(outcome.skipped);
 }
 
@@ -209,10 +212,9 @@ Result<int> runLifecycle(Context& context, ops::Action action, const LifecycleOp
                         selectionText(request));
   text += request.dry_run ? fmt::format("{} {}: dry run, nothing was changed\n",
                                         ops::actionName(action), selectionText(request))
-                          : fmt::format("{} {}: {} of {} done in {}{}\n", ops::actionName(action),
-                                        selectionText(request), outcome.done.size(),
-                                        counted(outcome.selected.size(), "instance"),
-                                        humanDuration(outcome.took), notDoneText(action, outcome));
+                          : fmt::format("{} {}: {}\n", ops::actionName(action),
+                                        selectionText(request),
+                                        countedOutcomeText(action, outcome));
   context.print(text);
   return exit_code;
 }

@@ -265,10 +265,10 @@ std::string statusText(Context& context, const StatusView& view,
         "\n";
   for (const auto& [instance, host] : missing) instances.insert(instance);
   for (const std::string& name : serving) idle.erase(name);
-  text += fmt::format("{} of {} ready on {} of {}{}\n", ready.size(),
-                      counted(instances.size(), "instance"), view.reports.size() - unreachable,
-                      counted(view.reports.size(), "host"),
-                      idle.empty() ? "" : fmt::format(", {} serving", serving.size()));
+  text += fmt::format("{} of {} ready{}; {} of {} reached\n", ready.size(),
+                      counted(instances.size(), "instance"),
+                      idle.empty() ? "" : fmt::format(", {} serving", serving.size()),
+                      view.reports.size() - unreachable, counted(view.reports.size(), "host"));
   return text;
 }
 

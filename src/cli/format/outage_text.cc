@@ -37,7 +37,7 @@ std::string outageText(const OutageReport& report, const Painter& painter) {
                     supervision.failover.paused_by, formatTime(supervision.failover.paused_at)));
   if (!report.brake.empty()) add(Style::kBad, "the brake is on: " + report.brake);
   if (supervision.has_leader)
-    add(Style::kPlain, fmt::format("leading master: {}", supervision.leader.name));
+    add(Style::kPlain, "the leader is the master named " + supervision.leader.name);
   else if (!supervision.leader.name.empty())
     add(Style::kWarn, fmt::format("no master leads; the last one was {}", supervision.leader.name));
   return text;

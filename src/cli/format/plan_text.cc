@@ -69,6 +69,26 @@ struct StepWords {
   }
 };
 
+std::string actionText(const PlanInput& input, const PlannedChange& change) {
+  if (change.kind == ChangeKind::kRemove) return "stop and remove";
+  if (change.kind == ChangeKind::kStray) return "stop and remove version " + change.version.str();
+  const bool keeps_version = std::ranges::any_of(input.observed, [&](const ObservedInstance& one) {
+    return one.id == change.id && one.current && one.version == change.version;
+  });
+  return fmt::format("{}{} version {}", changeName(change.kind),
+                     change.kind == ChangeKind::kReplace && keeps_version ? ", keeping" : " with",
+                     change.version);
+}
+
+std::string changeText(const PlanInput& input, const PlannedChange& change,
+                       const Painter& painter) {
+  const Mark mark = markOf(change.kind);
+  const std::string line = fmt::format("  {} {} {}: {} ({})", mark.sign, change.id,
+                                       placeText(change), actionText(input, change),
+                                       reasonsText(change));
+  return painter.paint(mark.style, printable(line)) + "\n";
+}
+
 // The lines that change and where they are, without those around them.
 std::string changedLines(const std::string& diff) {
   std::string changed;
@@ -151,18 +171,6 @@ std::string reasonsText(const PlannedChange& change) {
   return fmt::format("{}", fmt::join(reasons, "; "));
 }
 
-std::string changeText(const PlannedChange& change, const Painter& painter) {
-  const Mark mark = markOf(change.kind);
-  const bool ends = change.kind == ChangeKind::kRemove || change.kind == ChangeKind::kStray;
-  return painter.paint(mark.style,
-                       printable(fmt::format(
-                           "  {} {} {}: {} {} ({})", mark.sign, change.id, placeText(change),
-                           ends ? "stop and remove" : changeName(change.kind),
-                           (ends ? "version " : "with version ") + change.version.str(),
-                           reasonsText(change)))) +
-         "\n";
-}
-
 std::vector<std::string> wordsOfSteps(const Wave& wave) {
   std::vector<std::string> words;
   for (const Step& step : wave.steps) words.push_back(std::visit(StepWords{}, step));
@@ -179,7 +187,8 @@ std::string planText(const PlanInput& input, const Plan& plan, const Painter& pa
   std::string text;
   Plan strays;
   strays.strays = plan.strays;
-  for (const PlannedChange& change : changesOf(input, strays)) text += changeText(change, painter);
+  for (const PlannedChange& change : changesOf(input, strays))
+    text += changeText(input, change, painter);
   for (size_t i = 0; i < plan.waves.size(); ++i) {
     const std::vector<PlannedChange> changes = changesOf(input, plan.waves[i]);
     const std::string steps = stepsText(plan.waves[i]);
@@ -188,7 +197,7 @@ std::string planText(const PlanInput& input, const Plan& plan, const Painter& pa
                                                    repeats ? "the same steps" : steps)) +
             "\n";
     if (changes.empty()) text += "    " + plan.waves[i].title + "\n";
-    for (const PlannedChange& change : changes) text += "  " + changeText(change, painter);
+    for (const PlannedChange& change : changes) text += "  " + changeText(input, change, painter);
   }
   for (const InstanceId& id : plan.held) text += fmt::format("    {}: stays stopped\n", id);
   if (!plan.kept.empty())

@@ -11,8 +11,6 @@
 
 namespace cctl::cli {
 
-// "  + web/2 on host3: start 1.1.0 (not there yet)\n"
-std::string changeText(const PlannedChange& change, const Painter& painter);
 // "environment variable MODE changed; it is not ready"
 std::string reasonsText(const PlannedChange& change);
 

@@ -69,9 +69,9 @@ Json problemListJson(const serve::ClusterProblems& problems) {
 }
 
 std::string leaderText(const ops::Supervision& supervision) {
-  return supervision.has_leader
-             ? fmt::format("leading master: {}\n", printableLine(supervision.leader.name))
-             : "";
+  return supervision.has_leader ? fmt::format("the leader is the master named {}\n",
+                                              printableLine(supervision.leader.name))
+                                : "";
 }
 
 }  // namespace cctl::cli

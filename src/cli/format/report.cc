@@ -23,14 +23,19 @@ std::string exitText(const protocol::ExitReport& exit) {
 }
 
 std::string failureText(const ops::InstanceFailure& failure) {
-  std::string text =
-      fmt::format("{} on {}: {}\n", failure.id, failure.host, printable(failure.problem));
+  std::string end;
+  if (failure.exit) {
+    protocol::ExitReport exit = *failure.exit;
+    if (failure.problem.find(exit.stopped_for) != std::string::npos) exit.stopped_for.clear();
+    end = fmt::format("{} after {}", exitText(exit), humanDuration(exit.uptime));
+  }
+  // A failed start reports only its exit. Below a rollback, that seems to be the old process's.
+  const char* subject = failure.exit && failure.problem == end ? "the new process ended with " : "";
+  std::string text = fmt::format("{} on {}: {}{}\n", failure.id, failure.host, subject,
+                                 printable(failure.problem));
   if (failure.problem.find(failure.health_answer) == std::string::npos)  // not told already
     text += fmt::format("  last health check: {}\n", printable(failure.health_answer));
   if (!failure.exit) return text;
-  protocol::ExitReport exit = *failure.exit;
-  if (failure.problem.find(exit.stopped_for) != std::string::npos) exit.stopped_for.clear();
-  const std::string end = fmt::format("{} after {}", exitText(exit), humanDuration(exit.uptime));
   if (failure.problem.find(end) == std::string::npos) text += "  ended with " + end + "\n";
   if (failure.exit->last_lines.empty()) return text + "  the program wrote no output\n";
   text += "  last output:\n";

@@ -183,8 +183,8 @@ Result<void> checkOtherHosts(const Execution& run, const Progress& progress) {
       return fail(Code::kFailed, "{} is down, so {} cannot be replaced there", host,
                   waiting->instance);
     operation.warnOnce(host.str(),
-                       fmt::format("is down; the rollout of {} continues, and failover waits for "
-                                   "the end of the rollout",
+                       fmt::format("down; the rollout of {} continues on the other hosts, and no "
+                                   "failover happens until it has ended",
                                    run.service()));
   }
   return {};

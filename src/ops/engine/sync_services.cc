@@ -49,7 +49,8 @@ void warnOfRemaining(Operation& operation, const Snapshot& snapshot, const Recon
         !inUseAmong(operation.fleet, {HostName(host)}).empty())
       warnOfUnreachable(
           operation, HostName(host),
-          "unreachable, so old instances may run there until 'clusterctl sync' reaches it");
+          "unreachable, so old instances may run there until a master or 'clusterctl sync' "
+          "reaches it");
   for (const Drift& one : done.repaired)
     if (one.kind == Wrong::kUnpublished && desired.rolling_to.empty() &&
         one.endpoint->version.str() != desired.version)

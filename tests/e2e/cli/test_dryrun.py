@@ -423,7 +423,7 @@ class DeadShimTest(SharedCluster):
         done = self.c.run("deploy", "web", "1.0.0", "--force", "--dry-run")
         self.assertIn("host2: the shim in /opt/clusterctl does not run; its instances are unknown until it is started",
                       done.stderr)
-        self.assertIn("~ web/0 on host1: replace with version 1.0.0", done.stdout)
+        self.assertIn("~ web/0 on host1: replace, keeping version 1.0.0", done.stdout)
         self.assertIn("would be started", self.c.run("bootstrap", "--dry-run").stdout)
         done = self.c.run("unbootstrap", "--purge", "host2", "--dry-run")
         self.assertIn("host2: the shim, which does not run, and all that it has would be removed, and /opt/clusterctl "

@@ -21,6 +21,7 @@ class FailureMessages(SimulatedFaults):
         self.break_starts(lambda _service, version: version == "2")
         said = self.c.run("deploy", "api", "2", check=3).stdout
         self.assertEqual(said.count("exit status 3"), 1, said)
+        self.assertIn("api/0 on host1: the new process ended with exit status 3", said)
         self.assertRegex(said, r"api now: 2 instances serve version 1\napi 2: failed .*; version 1 is back\n$")
 
     def test_a_failed_rollback_does_not_announce_the_version_as_its_result(self):
@@ -66,7 +67,7 @@ class FailureMessages(SimulatedFaults):
         self.deployed("api", "1")
         self.c.bed.ask("fill-disk", host=2)
         said = self.c.run("stop", "api/1", "--yes", check=2).stdout
-        self.assertIn("1 stopped, but a power loss would start it again", said)
+        self.assertRegex(said, "1 of 1 instance done in .*, but a reboot may start 1 instance again")
         self.assertIn("next: make room on host2, then repeat the command\napi now: 1 instance serves version 1", said)
 
     def test_a_scale_does_not_call_a_host_down_on_which_an_instance_has_failed(self):

@@ -63,7 +63,7 @@ class TerminalTest(SharedCluster):
         terminal.until(r"host2: ")
         self.c.run("bootstrap", "host2")
         terminal.until(r"web/1 .*ready")
-        terminal.until(r"on 2 of 2 hosts")
+        terminal.until(r"2 of 2 hosts reached")
         terminal.type("q")
         self.assertEqual(self.ended(terminal), 0)
 

@@ -23,7 +23,8 @@ class ApplyTest(Scenarios):
         before = self.pids("conf")
         self.c.edit("conf", "mode: \"0640\"}]", "mode: \"0640\"}]\nenv: {THREADS: \"4\"}")
         plan = self.c.run("plan", "conf").stdout
-        self.assertIn("~ conf/0 on host1: replace with version 1.0.0 (environment variable THREADS changed)", plan)
+        self.assertIn("~ conf/0 on host1: replace, keeping version 1.0.0 (environment variable THREADS changed)",
+                      plan)
         self.assertIn("wave 2 of 2", plan)
         self.assertIn("plan: 2 to replace", plan)
         self.assertEqual(self.pids("conf"), before)
@@ -56,7 +57,7 @@ class ApplyTest(Scenarios):
         self.assertIn("-y", refused.stderr)
         self.assertEqual(len(self.c.endpoints("size")), 3)
         done = self.c.run("apply", "size", "-y")
-        self.assertIn("- size/2 on host3: stop and remove version 1.0.0 (only 2 wanted)", done.stdout)
+        self.assertIn("- size/2 on host3: stop and remove (only 2 wanted)", done.stdout)
         self.assertEqual(self.pids("size"), before)
         self.assertEqual(self.c.processes(3, "services/size/"), [])
 

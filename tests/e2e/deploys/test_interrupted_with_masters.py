@@ -40,7 +40,7 @@ class InterruptedWithMasters(InterruptionCase):
 
     def check_masters_lead(self):
         self.assertEqual(self.c.json("status")["problems"], [])
-        self.assertIn("leading master: ", self.c.run("status").stdout)
+        self.assertIn("the leader is ", self.c.run("status").stdout)
 
     def bundle(self):
         return self.c.json("registry", "show", "masters")["value"]["bundle"]

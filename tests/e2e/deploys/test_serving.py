@@ -83,7 +83,7 @@ class Serving(SharedCluster):
         self.c.run("signal", "HUP", "lapsing/1")
         wait_for(lambda: self.c.instances("lapsing")["lapsing/1"]["serving"] is False, what="the lapse")
         self.assertTrue(self.c.instances("lapsing")["lapsing/0"]["serving"])
-        self.assertIn("2 of 2 instances ready on 2 of 2 hosts, 1 serving", self.c.run("status", "lapsing").stdout)
+        self.assertIn("2 of 2 instances ready, 1 serving; 2 of 2 hosts reached", self.c.run("status", "lapsing").stdout)
         with Master(self.c) as master:
             service = wait_for(lambda: (one := master.get("services/lapsing"))["ready"] == 2 and one)
             self.assertEqual((service["serving"], [one["serving"] for one in service["cells"]]), (1, [True, False]))

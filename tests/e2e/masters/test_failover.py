@@ -67,7 +67,7 @@ class HostLossTest(FailureCase):
         status = self.c.run("status", check=4).stdout
         for line in ("host3 is down since", "web: moved to other hosts",
                      "clusterctl migrate fixed --from host3 --skip-unreachable",
-                     "leading master: first"):
+                     "the leader is the master named first"):
             self.assertIn(line, status)
         self.assertIn("host3 is down since", self.c.run("doctor", check=None).stdout)
         self.assertEqual([one["host"] for one in self.c.json("resolve", "fixed")["outages"]], ["host3"])
