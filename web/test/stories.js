@@ -132,7 +132,7 @@ const STORIES = {
     await appears("is down", problemOf("host3"));
     await openOverview();
     await inThreeClicks(async () => {
-      const move = "Move database without its data";
+      const move = "Move database off host3 without its data";
       await button(move, problemOf("host3")).click();
       await appears("Move database/0 from host3", dialog);
       await appears("This loses data.", dialog);

@@ -116,18 +116,23 @@ std::string countedOutcomeText(ops::Action action, const ops::LifecycleOutcome& 
                std::none_of(outcome.failures.begin(), outcome.failures.end(), is_it);
       });
   // A shim that cannot save its state stops the instance all the same.
-  const auto unsaved = std::ranges::count_if(outcome.failures, [&](const auto& one) {
-    return action == ops::Action::kStop && one.cause.code == Code::kNoSpace;
-  });
+  std::vector<InstanceId> unsaved;
+  std::vector<HostName> full;
+  for (const ops::InstanceFailure& one : outcome.failures)
+    if (action == ops::Action::kStop && one.cause.code == Code::kNoSpace) {
+      unsaved.push_back(one.id);
+      full.push_back(one.host);
+    }
   std::string text =
-      fmt::format("{} of {} done in {}", std::ssize(outcome.done) + unsaved,
+      fmt::format("{} of {} done in {}", outcome.done.size() + unsaved.size(),
                   counted(outcome.selected.size(), "instance"), humanDuration(outcome.took));
-  for (const auto& [number, what] : {std::pair(std::ssize(outcome.failures) - unsaved, "failed"),
-                                     std::pair(count, "not attempted")})
+  const auto failed = std::ssize(outcome.failures) - std::ssize(unsaved);
+  for (const auto& [number, what] :
+       {std::pair(failed, "failed"), std::pair(count, "not attempted")})
     if (number > 0) text += fmt::format(", {} {}", number, what);
-  if (unsaved > 0)
-    text += fmt::format(", but a reboot may start {} again",
-                        counted(static_cast<size_t>(unsaved), "instance"));
+  if (!unsaved.empty())
+    text += fmt::format(", but {} may start again if {} reboots", foldNames(unsaved),
+                        foldHosts(full));
   return outcome.skipped.empty() ? text : text + "; skipped: " + foldHosts(outcome.skipped);
 }
 
@@ -208,8 +213,10 @@ Result<int> runLifecycle(Context& context, ops::Action action, const LifecycleOp
     text += describeAfterFailure(*operation, outcome.failures, outcome.skipped,
                                  FailedInstances::kStay);
   if (action == ops::Action::kDrain && !outcome.done.empty())
-    text += fmt::format("{0} keeps running without traffic until 'clusterctl undrain {0}'\n",
-                        selectionText(request));
+    text += fmt::format(
+        "{0} keeps running without traffic until you run 'clusterctl undrain {0}', or until it "
+        "is restarted or replaced\n",
+        selectionText(request));
   text += request.dry_run ? fmt::format("{} {}: dry run, nothing was changed\n",
                                         ops::actionName(action), selectionText(request))
                           : fmt::format("{} {}: {}\n", ops::actionName(action),

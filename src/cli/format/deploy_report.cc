@@ -161,11 +161,10 @@ std::string nextStepText(const ops::DeployRequest& request, const ops::DeployOut
   if (outcome.failures.empty() || (outcome.error && outcome.error->code == Code::kCancelled))
     return "";
   const ops::InstanceFailure& first = mainFailure(outcome.failures);
-  if (first.cause.code == Code::kNoSpace && outcome.plan.is_recovery && !outcome.error)
-    return fmt::format(
-        "next: make room on {}, and run 'clusterctl sync', which prints the command that updates "
-        "that host\n",
-        first.host);
+  // A partial rollback has a remedy that names its change; repeating it plainly might undo it.
+  if (first.cause.code == Code::kNoSpace &&
+      std::ranges::count(outcome.next, ops::Aim::kFinish, &ops::NextStep::aim) > 0)
+    return "";
   if (first.cause.code == Code::kNoSpace && outcome.error && !request.skip_unreachable)
     return fmt::format("next: make room on {}, or add --skip-unreachable to go on without it\n",
                        first.host);

@@ -265,7 +265,9 @@ std::string countsText(const std::vector<PlannedChange>& changes) {
   for (const auto& [kind, verb] : kKinds) {
     size_t count = 0;
     for (const PlannedChange& change : changes) count += change.kind == kind ? 1 : 0;
-    if (count > 0) text += fmt::format("{}{} to {}", text.empty() ? "" : ", ", count, verb);
+    if (count == 0) continue;
+    text += text.empty() ? counted(count, "instance") : fmt::format(", {}", count);
+    text += fmt::format(" to {}", verb);
   }
   return text.empty() ? "nothing to do" : text;
 }

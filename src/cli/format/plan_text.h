@@ -37,7 +37,7 @@ std::string diffText(const std::vector<FileDiff>& diffs, const Painter& painter)
 std::vector<FileDiff> diffsOf(const std::string& instance,
                               const std::vector<FileDifference>& files);
 
-// "1 to start, 2 to replace, 1 to remove"; "nothing to do"
+// "1 instance to start, 2 to replace, 1 to remove"; "nothing to do"
 std::string countsText(const std::vector<PlannedChange>& changes);
 
 // {"action", "instance", "host", "from_host", "version", "why"}, and with `diff` "files":

@@ -130,7 +130,8 @@ Remedies forOpenMove(const ServiceFacts& facts, const OpenChange& open) {
 std::string purposeOf(const NextStep& step) {
   std::string label = step.label;
   label[0] = static_cast<char>(std::tolower(static_cast<unsigned char>(label[0])));
-  return "to " + label;
+  const bool names_change = step.aim == Aim::kUndo && step.parameters.contains("change");
+  return fmt::format("to {}{}", label, names_change ? " the last change" : "");
 }
 
 // What the reader must do or have before running the command. Empty if nothing.
@@ -242,12 +243,16 @@ Remedies forBadChange(const ServiceFacts& facts) {
   return {remedyByApi(facts, Aim::kUndo, "Roll back", "rollback", {{"change", mark.id}})};
 }
 
+NextStep finishRollbackRemedy(const ServiceFacts& facts) {
+  return remedyByApi(facts, Aim::kFinish, "Finish", "rollback",
+                     {{"change", changeInEffect(facts.desired).undoes}});
+}
+
 Remedies forOutdatedInstance(const ServiceFacts& facts, int index) {
   Remedies steps = {commandStep("Update it", "apply " + facts.service.str())};
   if (isPartlyRolledBack(facts.desired)) {
     steps.front().do_first = "revert the manifest";
-    steps.insert(steps.begin(), remedyByApi(facts, Aim::kFinish, "Finish", "rollback",
-                                            {{"change", changeInEffect(facts.desired).undoes}}));
+    steps.insert(steps.begin(), finishRollbackRemedy(facts));
   }
   const auto& targets = facts.desired.targets;
   if (targets.failed.contains(index) && targets.behind.size() < facts.desired.placement.size())
@@ -336,8 +341,9 @@ Remedies forLostHost(const ServiceFacts& facts, const HostName& host) {
   const bool is_pinned = facts.manifest != nullptr && !facts.manifest->place.count;
   const bool has_data = facts.manifest != nullptr && facts.manifest->stateful;
   const std::string label =
-      isOfReplicaSet(facts) ? fmt::format("Replace the member of {}", name)
-                            : fmt::format("Move {}{}", name, has_data ? " without its data" : "");
+      isOfReplicaSet(facts)
+          ? fmt::format("Replace the member of {}", name)
+          : fmt::format("Move {} off {}{}", name, host, has_data ? " without its data" : "");
   Remedies steps;
   if (isOfMasters(facts)) {
     steps = {remedyBySsh(facts, Aim::kRepair, "Replace this master", "serve --install")};

@@ -43,6 +43,8 @@ Remedies forBlockedEdit(Remedies of_open_change);
 // Advises a rollback of the last change. Empty if there is nothing to return to, if that change was
 // itself a rollback, or if it did not change this service's spec.
 Remedies forBadChange(const ServiceFacts& facts);
+// For a partial rollback. It names the undone change, so repeating it cannot undo the rollback.
+NextStep finishRollbackRemedy(const ServiceFacts& facts);
 Remedies forOutdatedInstance(const ServiceFacts& facts, int index);
 // After a rollback has failed, advises the next older good version, if there is one.
 Remedies forBadRollbackTarget(const ServiceFacts& facts, const Version& target);

@@ -73,8 +73,9 @@ Result<void> pushSpec(Operation& operation, const ServiceName& service, const st
     if (!replies[i]) errors.emplace(hosts[i]->name, replies[i].error());
   if (errors.empty()) return {};
   return fail(codeOf(countAsAway(errors)),
-              "nothing was started or stopped: could not store the spec of {} on {}",
-              service, hostErrorsText(errors));
+              "nothing was started or stopped: could not store the spec of {} on {}{}",
+              service, hostErrorsText(errors),
+              codeOf(errors) == Code::kNoSpace ? "\nmake room there, then repeat the command" : "");
 }
 
 std::vector<HostName> hostsToAsk(const Inventory& inventory, const Desired& desired) {

@@ -185,8 +185,8 @@ size_t stageOrWarn(Operation& operation, const Staging& staging, const std::vect
       warnOfHost(
           operation, name, error,
           fmt::format(
-              "did not get the release {0} {1}, which {2} would need: {3}; repair the host, then "
-              "run 'clusterctl deploy {0} {1}'",
+              "could not copy {0} {1} there for {2} ({3}); repair the host, then run 'clusterctl "
+              "deploy {0} {1}'",
               info.service, info.version, purpose, withoutHost(name, error.message)));
   return names.size() - errors.size();
 }
@@ -265,10 +265,10 @@ void stageOnStandbys(Operation& operation, const Staging& staging,
     return skipped.contains(name) || operation.inventory().findHost(name) == nullptr;
   });
   if (!names.empty())
-    operation.events.phase(fmt::format("pushing {} {} to {}, in case of a failover",
+    operation.events.phase(fmt::format("pushing {} {} to {}, for future failovers",
                                        staging.release.info.service, staging.release.info.version,
                                        counted(names.size(), "other host")));
-  if (stageOrWarn(operation, staging, names, "a failover") > 0 || !placed.empty()) return;
+  if (stageOrWarn(operation, staging, names, "future failovers") > 0 || !placed.empty()) return;
   const std::string spec =
       hiddenVariablesIn(operation.inventory(), staging.manifest).empty() ? staging.spec : "";
   const Staging stored{.release = staging.release,

@@ -41,7 +41,7 @@ void reportOrder(const Operation& operation, const Planned& restart) {
       std::ranges::none_of(first, [&](const InstanceId& id) { return serving.contains(id); }))
     operation.events.step(
         foldNames(first),
-        "not serving, so restarted first; if that fails, no serving instance is restarted");
+        "not serving, and will restart first; if that fails, the serving instances are left alone");
 }
 
 // An older master would put the instance back into the configs of its clients.

@@ -182,10 +182,10 @@ Result<void> checkOtherHosts(const Execution& run, const Progress& progress) {
         lost.size() + run.limits.skipped.size() > run.limits.most_unreachable)
       return fail(Code::kFailed, "{} is down, so {} cannot be replaced there", host,
                   waiting->instance);
-    operation.warnOnce(host.str(),
-                       fmt::format("down; the rollout of {} continues on the other hosts, and no "
-                                   "failover happens until it has ended",
-                                   run.service()));
+    operation.warnOnce(
+        host.str(),
+        fmt::format("the host is down, so {} is changed only on the other hosts{}", run.service(),
+                    run.manifest().failover ? "; failover waits until this command ends" : ""));
   }
   return {};
 }

@@ -47,10 +47,9 @@ void warnOfRemaining(Operation& operation, const Snapshot& snapshot, const Recon
   for (const std::string& host : desired.left_on)
     if (extent != Extent::kDrySync && !snapshot.hosts.contains(HostName(host)) &&
         !inUseAmong(operation.fleet, {HostName(host)}).empty())
-      warnOfUnreachable(
-          operation, HostName(host),
-          "unreachable, so old instances may run there until a master or 'clusterctl sync' "
-          "reaches it");
+      warnOfUnreachable(operation, HostName(host),
+                        "unreachable, so old processes might still be running there; a master or "
+                        "'clusterctl sync' cleans up when the host is back");
   for (const Drift& one : done.repaired)
     if (one.kind == Wrong::kUnpublished && desired.rolling_to.empty() &&
         one.endpoint->version.str() != desired.version)

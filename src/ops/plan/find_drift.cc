@@ -399,21 +399,18 @@ void checkMoves(const Facts& facts, Differences& found) {
 
 void checkRollout(const Snapshot& snapshot, Differences& found) {
   const Desired& desired = snapshot.desired;
-  const std::string rollout = "the incomplete rollout of " + desired.unfinished();
+  const std::string rollout = "the incomplete rollout of version " + desired.unfinished();
   Drift& one = found.emplace_back(Drift{Wrong::kInterrupted, {snapshot.service, -1}});
   one.is_recovery = true;
   one.is_repairable = allRunAsDesired(snapshot);
   one.problem = openChangeText(desired);
   one.remedies = forOpenChange(factsOf(snapshot));
-  one.repaired =
-      desired.version.empty()
-          ? rollout + " is recorded as ended, because no instance runs"
-          : withRemedies(
-                fmt::format(
-                    "{} is recorded as ended, because every running instance has version {}",
-                    rollout, desired.version),
-                {commandStep("See whether anything is left to do", "plan " + snapshot.service.str(),
-                             Aim::kInspect)});
+  one.repaired = desired.version.empty()
+                     ? rollout + " is over, and no instance runs"
+                     : withRemedies(fmt::format("{} is over, and version {} remains deployed",
+                                                rollout, desired.version),
+                                    {commandStep("See whether anything is left to do",
+                                                 "plan " + snapshot.service.str(), Aim::kInspect)});
 }
 
 void checkSkips(const Facts& facts, Differences& found) {

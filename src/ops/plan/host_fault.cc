@@ -3,8 +3,10 @@
 #include <algorithm>
 
 #include "base/append.h"
+#include "model/core/node_set.h"
 #include "ops/advice/remedies.h"
 #include "ops/serving/serving.h"
+#include "ops/state/open_change.h"
 
 namespace cctl::ops {
 namespace {
@@ -39,7 +41,8 @@ Remedies adviseOnHost(const Planned& planned, const Snapshot& now, const Placeme
     steps.push_back(stopRemedy(
         facts, one.instance.index,
         is_recorded ? fmt::format("Take {} out until {} is repaired", one.instance, host)
-                    : fmt::format("Go on without {} if {} is at fault", one.instance, host)));
+                    : fmt::format("Take {} out if the fault is in {} and not in the release",
+                                  one.instance, host)));
   return steps;
 }
 
@@ -58,6 +61,15 @@ Remedies adviseOnFailures(const Planned& planned, const Snapshot& now,
     for (const auto& [host, failed] : by_host)
       appendTo(steps, adviseOnHost(planned, now, failed, is_recorded));
   steps.resize(std::min(steps.size(), kMostRemedies));
+  if (is_recorded && isPartlyRolledBack(now.desired)) {
+    NextStep finish = finishRollbackRemedy(factsOf(now, planned.intent.setting.inventory));
+    const bool lacks_room = std::ranges::all_of(
+        failures, [](const InstanceFailure& one) { return one.cause.code == Code::kNoSpace; });
+    std::vector<HostName> hosts;
+    for (const auto& [host, failed] : by_host) hosts.push_back(host);
+    finish.do_first = (lacks_room ? "make room on " : "repair ") + foldNames(hosts);
+    steps.insert(steps.begin(), std::move(finish));
+  }
   const bool blames_target = by_host.size() > 1 || findServing(now).empty() ||
                              hostsOf(planned.intent.instances).size() == 1;
   if (!is_recorded && planned.intent.is_rollback && blames_target)

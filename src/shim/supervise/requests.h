@@ -23,15 +23,15 @@ tl::unexpected<Error> refuseStart(Storage& storage, const protocol::InstanceRef&
 // which says what has happened to the instance all the same.
 template <typename T>
 void answerDurably(Storage& storage, ReplyTo<T> done, T value, const char* outcome = nullptr) {
-  storage.whenDurable([done = std::move(done), value = std::move(value),
-                       outcome](const Result<void>& written) {
-    if (written) return done(value);
-    const char* cause = "the shim cannot save its state";
-    done(fail(written.error().context(
-        outcome == nullptr
-            ? cause
-            : fmt::format("{}, but a power loss would undo that, because {}", outcome, cause))));
-  });
+  storage.whenDurable(
+      [done = std::move(done), value = std::move(value), outcome](const Result<void>& written) {
+        if (written) return done(value);
+        const char* cause = "the shim cannot save its state";
+        done(fail(written.error().context(
+            outcome == nullptr
+                ? cause
+                : fmt::format("{}, but a reboot may undo that, because {}", outcome, cause))));
+      });
 }
 
 }  // namespace cctl::shim

@@ -53,7 +53,7 @@ class DryRunTest(Scenarios):
             (["rollback", "web"], 0, "replace with version 1.0.0"),
             (["rollback", "web", "1.2.0"], 1, "never deployed successfully"),
             (["plan", "--out", out], 0, "would be saved"),
-            (["apply"], 0, "2 to replace; dry run"),
+            (["apply"], 0, "2 instances to replace; dry run"),
             (["start", "web"], 0, "start web/0"),
             (["stop", "web"], 0, "stop web/0"),
             (["restart", "web/1"], 0, "restart web/1"),

@@ -67,7 +67,7 @@ class FailureMessages(SimulatedFaults):
         self.deployed("api", "1")
         self.c.bed.ask("fill-disk", host=2)
         said = self.c.run("stop", "api/1", "--yes", check=2).stdout
-        self.assertRegex(said, "1 of 1 instance done in .*, but a reboot may start 1 instance again")
+        self.assertRegex(said, "1 of 1 instance done in .*, but api/1 may start again if host2 reboots")
         self.assertIn("next: make room on host2, then repeat the command\napi now: 1 instance serves version 1", said)
 
     def test_a_scale_does_not_call_a_host_down_on_which_an_instance_has_failed(self):
@@ -75,7 +75,7 @@ class FailureMessages(SimulatedFaults):
         self.deployed("api", "1", place="{group: pool, count: 1}")
         self.break_starts(lambda *_: True)
         done = self.c.run("scale", "api", "2", check=3)
-        self.assertRegex(done.stderr, r"another host: no host can take \w+/1 \(host3: the instance has failed there")
+        self.assertRegex(done.stderr, r"cannot retry: no host can take \w+/1 \(host3: the instance has failed there")
         self.assertIn("api now: 1 instance serves version 1\napi: not scaled", done.stdout)
 
     def test_a_failed_move_says_what_serves(self):

@@ -26,7 +26,7 @@ class ApplyTest(Scenarios):
         self.assertIn("~ conf/0 on host1: replace, keeping version 1.0.0 (environment variable THREADS changed)",
                       plan)
         self.assertIn("wave 2 of 2", plan)
-        self.assertIn("plan: 2 to replace", plan)
+        self.assertIn("plan: 2 instances to replace", plan)
         self.assertEqual(self.pids("conf"), before)
         done = self.c.run("apply", "conf")
         self.assertEqual(done.stdout.splitlines()[-2], "conf 1.0.0: 2 of 2 instances ready")

@@ -222,7 +222,7 @@ http {
 
         c.append("services/front.yaml", check + "\n")
         c.template("front.conf", self.NGINX % "second")
-        self.assertIn("1 to reload", c.run("plan", "front").stdout)
+        self.assertIn("1 instance to reload", c.run("plan", "front").stdout)
         c.run("apply", "front")
         wait_for(lambda: c.get(endpoint)[1] == "second", what="the new config")
         self.assertTrue(c.json("plan", "front")["empty"])

@@ -353,7 +353,7 @@ class MoveTest(Scenarios):
                 heal = self.out_of_reach(3)
                 self.c.run(*first, check=None)
                 if then[0] == "stop":
-                    self.assertIn("old instances may run there", self.c.run(*then, check=4).stderr)
+                    self.assertIn("old processes might still be running", self.c.run(*then, check=4).stderr)
                     self.c.run("verify", "orphan", check=4)
                     self.c.run("start", "orphan", check=None)
                 heal()
@@ -788,7 +788,7 @@ class MoveTest(Scenarios):
         self.assertNotEqual(self.hosts("edited")["edited/1"], host)
         for endpoint in self.c.endpoints("edited"):
             self.assertNotIn("PENDING", self.c.get(endpoint)[1]["env"])
-        self.assertIn("2 to replace", self.c.run("plan", "edited").stdout)
+        self.assertIn("2 instances to replace", self.c.run("plan", "edited").stdout)
 
 
 if __name__ == "__main__":

@@ -52,7 +52,7 @@ class Outage(SimulatedFaults):
         self.c.release("api", "3")
         self.c.bed.ask("fill-disk", host=3)
         self.crash("api", "2")
-        self.assertIn("clusterctl sync", self.c.run("deploy", "api", "3", check=2).stdout)
+        self.assertIn("on host3, then repeat the command", self.c.run("deploy", "api", "3", check=2).stdout)
         advice = [step["command"] for problem in self.c.json("status", check=None)["problems"]
                   for step in problem["next"]]
         self.assertIn("clusterctl stop api/2", advice)
@@ -148,14 +148,17 @@ class Sudoku(unittest.TestCase):
         c.bed.exec(3, "cat /dev/zero >/opt/clusterctl/filler", check=False)
         wait_for(lambda: all(one["state"] != "ready" for one in c.instances(SOLVER).values()), what="the outage")
 
-        self.assertIn("host3", c.run("rollback", SOLVER, check=2).stdout)
+        said = c.run("rollback", SOLVER, check=2).stdout
+        self.assertNotIn("repeat the command", said)
+        finish = re.search(r"make room on host3, then run 'clusterctl ([^']+)'", said)[1]
         load = [sudoku_front.example("sudoku-load", "bin", "sudoku-load"), "--rate", "20", "--duration", "1s",
                 "--timeout", "20s", "-o", "json", "--target", ",".join(map(sudoku_front.url_of, c.endpoints(WEB)))]
         result = json.loads(subprocess.run(load, stdout=subprocess.PIPE).stdout)
         self.assertEqual((result["ok"], result["failed"]), (20, 0), result)
 
         c.bed.exec(3, "rm", "/opt/clusterctl/filler")
-        c.run(*re.search(r"to finish, run 'clusterctl ([^']+)'", c.run("sync").stderr)[1].split())
+        self.assertIn(f"to finish, run 'clusterctl {finish}'", c.run("sync").stderr)
+        c.run(*finish.split())
         self.assertEqual([one["version"] for one in c.endpoints(SOLVER)], ["1.0.0"] * 3)
 
 

@@ -45,8 +45,8 @@ class SideBySide(unittest.TestCase):
 
     def test_apply_starts_them_together_and_names_each_line(self):
         self.set_round(2, meet=2)
-        self.assertIn("s[1-4]: 4 to replace", self.c.run("plan").stdout)
-        self.assertEqual(self.c.run("plan", "--verbose").stdout.count(": 1 to replace"), 4)
+        self.assertIn("s[1-4]: 4 instances to replace", self.c.run("plan").stdout)
+        self.assertEqual(self.c.run("plan", "--verbose").stdout.count(": 1 instance to replace"), 4)
         done = self.c.run("apply", "--parallel", 4)
         for line in done.stderr.splitlines():
             self.assertRegex(line, r"\bs[1-4]\b|cluster.yaml")

@@ -118,7 +118,7 @@ class HostLossTest(FailureCase):
         move = "migrate web --from host3 --skip-unreachable"
         for command in "status", "doctor":
             self.assertEqual(self.c.json(command, check=None)["outages"][0]["notes"],
-                             [f"web/1: to move web, run 'clusterctl {move}'"])
+                             [f"web/1: to move web off host3, run 'clusterctl {move}'"])
         self.c.run(*move.split(), check=None)
         self.assertEqual(self.seen_on(1, "web"), ["host1 ready", "host2 ready"])
 

@@ -225,8 +225,8 @@ TEST_CASE("failover: without a leader, an outage names the command that moves th
       ops::describeOutages(*world.inventory(), {}, {{ServiceName("svc"), world.desired("svc")}},
                            {HostName("host5"), HostName("host7")});
   REQUIRE(outages.size() == 1);
-  CHECK(outages.front().notes ==
-        Texts{"svc/1: to move svc, run 'clusterctl migrate svc --from host5 --skip-unreachable'"});
+  CHECK(outages.front().notes == Texts{"svc/1: to move svc off host5, run 'clusterctl migrate svc "
+                                       "--from host5 --skip-unreachable'"});
 }
 
 }  // namespace

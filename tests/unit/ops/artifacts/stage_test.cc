@@ -79,8 +79,8 @@ TEST_CASE_FIXTURE(StagingWorld, "stage: an unreachable failover host causes only
   manifest.failover = FailoverPolicy{};
   world.host(2).cut = true;
   const Outcome staged = stage();
-  CHECK(staged.text().find("other hosts, in case of a failover") != std::string::npos);
-  CHECK(staged.warned("host2: did not get the release svc 1, which a failover would need"));
+  CHECK(staged.text().find("other hosts, for future failovers") != std::string::npos);
+  CHECK(staged.warned("host2: could not copy svc 1 there for future failovers"));
   CHECK_FALSE(isStagedOn(2));
   CHECK(isStagedOn(3));
 }

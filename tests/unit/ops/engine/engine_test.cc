@@ -41,7 +41,7 @@ TEST_CASE("engine: the warning about instances left on a host names no other ser
   run(world, migrate("svc/1", "host3", [](auto& request) { request.skip_unreachable = true; }));
   const Outcome outcome = run(world, deploy("front", "1"));
   INFO(outcome.text());
-  CHECK(outcome.warned("old instances may run there"));
+  CHECK(outcome.warned("old processes might still be running"));
   CHECK_FALSE(outcome.warned("svc"));
 }
 

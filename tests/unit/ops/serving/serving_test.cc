@@ -329,7 +329,7 @@ TEST_CASE_FIXTURE(Replicated, "serving: a restart says that it begins with a bro
   begin(3, "9100", "min_serving: 2, ");
   breakDisk(world, world.host(3));
   CHECK(exitOf(restart("svc")) == 2);
-  CHECK(said("svc/2: not serving, so restarted first"));
+  CHECK(said("svc/2: not serving, and will restart first"));
 }
 
 }  // namespace
