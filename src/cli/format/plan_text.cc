@@ -38,18 +38,20 @@ std::string placeText(const PlannedChange& change) {
 
 // Each step in a few words; without its instances, which the changes name.
 struct StepWords {
-  std::string operator()(const StartStep&) const { return "start, wait until ready"; }
+  std::string operator()(const StartStep&) const {
+    return "start the new processes, and wait until they are ready";
+  }
   std::string operator()(const ObserveStep& step) const {
-    return step.duration.count() > 0 ? "observe for " + humanDuration(step.duration)
-                                     : "check that the new processes are ready";
+    return step.duration.count() > 0 ? "observe them for " + humanDuration(step.duration)
+                                     : "check that the new ones are ready";
   }
   std::string operator()(const RestartStep&) const { return "restart"; }
-  std::string operator()(const PublishStep&) const { return "publish"; }
-  std::string operator()(const WithdrawStep&) const { return "withdraw"; }
+  std::string operator()(const PublishStep&) const { return "send clients to them"; }
+  std::string operator()(const WithdrawStep&) const { return "withdraw the endpoints"; }
   std::string operator()(const DrainStep& step) const {
-    return "drain for up to " + humanDuration(step.most);
+    return "drain the old processes for up to " + humanDuration(step.most);
   }
-  std::string operator()(const StopStep&) const { return "stop the old processes"; }
+  std::string operator()(const StopStep&) const { return "stop the old ones"; }
   std::string operator()(const ForgetStep&) const { return "remove from the host"; }
   std::string operator()(const MarkStep&) const { return "record"; }
   std::string operator()(const ReloadStep& step) const {

@@ -14,7 +14,7 @@ namespace cctl::cli {
 // "environment variable MODE changed; it is not ready"
 std::string reasonsText(const PlannedChange& change);
 
-// "start → publish → drain for up to 2 s → stop the old processes"
+// "withdraw the endpoints → drain the old processes for up to 2 s → remove from the host"
 std::string stepsText(const Wave& wave);
 // The changes of a plan, wave by wave, with the steps of each; then what is left alone.
 std::string planText(const PlanInput& input, const Plan& plan, const Painter& painter);

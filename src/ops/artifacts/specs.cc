@@ -72,10 +72,12 @@ Result<void> pushSpec(Operation& operation, const ServiceName& service, const st
   for (size_t i = 0; i < hosts.size(); ++i)
     if (!replies[i]) errors.emplace(hosts[i]->name, replies[i].error());
   if (errors.empty()) return {};
+  const bool lacks_room = std::ranges::all_of(
+      errors, [](const auto& one) { return one.second.code == Code::kNoSpace; });
   return fail(codeOf(countAsAway(errors)),
               "nothing was started or stopped: could not store the spec of {} on {}{}",
               service, hostErrorsText(errors),
-              codeOf(errors) == Code::kNoSpace ? "\nmake room there, then repeat the command" : "");
+              lacks_room ? "\nmake room there, then repeat the command" : "");
 }
 
 std::vector<HostName> hostsToAsk(const Inventory& inventory, const Desired& desired) {

@@ -24,6 +24,10 @@ std::string installedText(const ReleaseInfo& info, const PushOutcome& pushed) {
   if (pushed.encoding == Encoding::kPatch) text += " as a patch";
   if (pushed.encoding == Encoding::kCompressed) text += " compressed";
   if (pushed.resumed > 0) text += fmt::format(", resumed after {}", humanSize(pushed.resumed));
+  uint64_t size = 0;
+  for (const FileEntry& file : info.files) size += file.size;
+  if (pushed.encoding == Encoding::kRaw && pushed.sent + pushed.resumed < size)
+    text += "; the host already had the rest";
   return text;
 }
 
@@ -184,10 +188,9 @@ size_t stageOrWarn(Operation& operation, const Staging& staging, const std::vect
     if (error.code != Code::kCancelled)
       warnOfHost(
           operation, name, error,
-          fmt::format(
-              "could not copy {0} {1} there for {2} ({3}); repair the host, then run 'clusterctl "
-              "deploy {0} {1}'",
-              info.service, info.version, purpose, withoutHost(name, error.message)));
+          fmt::format("could not copy {} {} there for {} ({}); once the host is repaired, deploy "
+                      "the current version again",
+                      info.service, info.version, purpose, withoutHost(name, error.message)));
   return names.size() - errors.size();
 }
 

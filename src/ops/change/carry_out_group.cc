@@ -50,19 +50,22 @@ Result<Seen> observeAndCheck(const GroupRun& run, Operation& observer, Depth dep
   return seen;
 }
 
-Result<void> pushRelease(GroupRun& run, const WantedService& wanted,
-                         const SeenPlacement& placement) {
+Result<void> pushRelease(GroupRun& run, const WantedService& wanted, const Seen& seen) {
   Operation& operation = run.operation;
+  const SeenPlacement& placement = *seen.services.at(wanted.service).placement;
   const Intent& intent = placement.intent;
   const std::string spec = intent.setting.spec();
   const std::vector<HostConnection*> targets = targetHosts(operation, intent);
   const bool is_first = !run.staged.contains(wanted.service);
   const std::vector<HostConnection*> before = std::exchange(run.staged[wanted.service], targets);
   const bool again = !is_first && before == targets;
+  const bool keeps_version =
+      !wanted.isMove() && seen.desired.at(wanted.service).version == wanted.version.str();
   if (std::ranges::any_of(targets,
                           [&](auto* host) { return std::ranges::count(before, host) == 0; }))
-    operation.events.phase(fmt::format("pushing {} {} to {}", wanted.service, wanted.version,
-                                       counted(targets.size(), "host")));
+    operation.events.phase(
+        fmt::format("pushing {}{} {} to {}", keeps_version ? "the current settings of " : "",
+                    wanted.service, wanted.version, counted(targets.size(), "host")));
   operation.reached("push");
   Staging staging = stagingOf(wanted, placement, spec);
   staging.verified = again;
@@ -79,7 +82,7 @@ Result<Seen> pushReleases(GroupRun& run, Seen seen) {
     const Intent& intent = intentOf(seen, wanted);
     const std::vector<HostConnection*> hosts = connectedOf(run.operation.fleet, intent.hosts);
     const SeenPlacement& placement = *seen.services.at(wanted.service).placement;
-    const Result<void> pushed = pushRelease(run, wanted, placement);
+    const Result<void> pushed = pushRelease(run, wanted, seen);
     if (pushed) continue;
     const bool may_skip = wanted.options.skip_unreachable || intent.limits.most_unreachable > 0;
     if (!may_skip || !run.operation.fleet.noteLost(hosts)) {

@@ -366,10 +366,10 @@ void undo(const Execution& run, Progress& progress) {
   if (!interrupted && run.before_undo) run.before_undo(progress, *progress.error);
   keepRepaired(run, progress);
   const std::set<InstanceId>& repaired = progress.results.repaired;
-  run.operation.events.phase(
-      fmt::format("{}rolling back {} of {}{}", interrupted ? "interrupted: " : "",
-                  undoesEverything(progress, run.limits) ? "all changes" : "the step in progress",
-                  run.service(), repaired.empty() ? "" : ", except for " + foldNames(repaired)));
+  run.operation.events.phase(fmt::format(
+      "{}; rolling back {} to {}{}", interrupted ? "interrupted" : "a step has failed",
+      undoesEverything(progress, run.limits) ? "this command's changes" : "the unfinished change",
+      run.service(), repaired.empty() ? "" : ", except for " + foldNames(repaired)));
   const Plan plan = planUndo(progress, undoFrom(progress, run.limits));
   if (run.manifest().isReplicaSet()) return undoInTurns(run, plan, progress);
   const auto needs_peers = [&](const Wave& wave) { return keptByUndo(wave, progress) > 0; };

@@ -51,8 +51,9 @@ std::string degradedWarning(const Planned& planned) {
   if (is_below_minimum ? std::ranges::any_of(plan.waves, &Wave::keeps)
                        : !is_degraded && !loses_majority)
     return {};
-  return fmt::format("stopping {} leaves {} of {} instances serving{}{}{}", foldNames(dip->stopped),
-                     left, members.size(),
+  return fmt::format("{}{} of {} instances will serve while {} {} down{}{}{}",
+                     left > 0 ? "only " : "", left, members.size(), foldNames(dip->stopped),
+                     dip->stopped.size() == 1 ? "is" : "are",
                      is_below_minimum ? fmt::format(" (upgrade.min_serving is {})", least) : "",
                      missingPeersText(snapshot, *dip),
                      loses_majority ? "; that is no majority, so a service that needs a quorum is "

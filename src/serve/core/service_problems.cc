@@ -39,7 +39,7 @@ std::string crashText(const protocol::InstanceStatus& status) {
                           : exit.signal             ? fmt::format("signal {}", *exit.signal)
                           : exit.exit_status ? fmt::format("exit status {}", *exit.exit_status)
                                              : "";
-  return withNote(fmt::format("{}, last after running for {}", text, humanDuration(exit.uptime)),
+  return withNote(fmt::format("{}; its last run ended after {}", text, humanDuration(exit.uptime)),
                   how);
 }
 

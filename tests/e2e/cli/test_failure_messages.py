@@ -51,6 +51,14 @@ class FailureMessages(SimulatedFaults):
         said = self.c.run("deploy", "api", "2", "--skip-unreachable", check=2).stdout
         self.assertIn("api now: 1 instance serves version 1, and 1 instance serves version 2", said)
 
+    def test_an_edit_that_a_full_host_cannot_store_advises_making_room(self):
+        self.deployed("api", "1")
+        self.c.append("services/api.yaml", "env: {MODE: b}\n")
+        self.c.bed.ask("fill-disk", host=2)
+        said = self.c.run("apply", "--yes", check=None).stderr
+        self.assertIn("pushing the current settings of api 1 to 2 hosts", said)
+        self.assertIn("make room there, then repeat the command", said)
+
     def test_alerts_warns_that_no_master_leads(self):
         self.deployed("api", "1")
         self.assertIn("no master leads", self.c.run("alerts").stderr)

@@ -454,7 +454,7 @@ class WarningsTest(SharedCluster):
         self.assertNotIn("majority", self.c.run("deploy", "peers", "--force", "--dry-run").stderr)
         self.c.run("stop", "peers/2", "-y")
         for command in ("deploy", "peers", "--force"), ("restart", "peers/0", "-y"):
-            self.assertIn("leaves 1 of 3 instances serving", self.c.run(*command).stderr)
+            self.assertIn("only 1 of 3 instances will serve", self.c.run(*command).stderr)
 
     def test_processes_that_inherit_storage(self):
         keys = {**self.IDLE, "service": "shop", "processes": {"web": {}, "backup": {}}}

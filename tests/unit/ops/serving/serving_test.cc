@@ -75,7 +75,8 @@ TEST_CASE_FIXTURE(Replicated, "serving: one bad disk does not block the other re
   const int first = pid(1);
   CHECK(exitOf(restart("svc")) == 2);
   CHECK(pid(1) != first);
-  CHECK(last.warned("leaves 1 of 3 instances serving, because svc/2 on host3 is not ready"));
+  CHECK(last.warned("only 1 of 3 instances will serve while svc/"));
+  CHECK(last.warned("is down, because svc/2 on host3 is not ready"));
 }
 
 TEST_CASE_FIXTURE(Replicated, "serving: what worked in 0.9.0 still does") {
@@ -322,7 +323,7 @@ TEST_CASE_FIXTURE(Replicated, "serving: a batch that has all but the stopped rep
   begin(3, "9100", "batch: 2, ");
   mustRun(world, stop("svc/2"));
   CHECK(exitOf(deploy("svc", "2")) == 0);
-  CHECK(last.warned("leaves 0 of 3 instances serving"));
+  CHECK(last.warned("0 of 3 instances will serve"));
 }
 
 TEST_CASE_FIXTURE(Replicated, "serving: a restart says that it begins with a broken replica") {
