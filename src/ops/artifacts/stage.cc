@@ -186,11 +186,9 @@ size_t stageOrWarn(Operation& operation, const Staging& staging, const std::vect
   const ReleaseInfo& info = staging.release.info;
   for (const auto& [name, error] : errors)
     if (error.code != Code::kCancelled)
-      warnOfHost(
-          operation, name, error,
-          fmt::format("could not copy {} {} there for {} ({}); once the host is repaired, deploy "
-                      "the current version again",
-                      info.service, info.version, purpose, withoutHost(name, error.message)));
+      warnOfHost(operation, name, error,
+                 fmt::format("could not copy {} {} there for {}: {}", info.service, info.version,
+                             purpose, withoutHost(name, error.message)));
   return names.size() - errors.size();
 }
 
@@ -270,7 +268,7 @@ void stageOnStandbys(Operation& operation, const Staging& staging,
   if (!names.empty())
     operation.events.phase(fmt::format("pushing {} {} to {}, for future failovers",
                                        staging.release.info.service, staging.release.info.version,
-                                       counted(names.size(), "other host")));
+                                       counted(names.size(), "spare host")));
   if (stageOrWarn(operation, staging, names, "future failovers") > 0 || !placed.empty()) return;
   const std::string spec =
       hiddenVariablesIn(operation.inventory(), staging.manifest).empty() ? staging.spec : "";

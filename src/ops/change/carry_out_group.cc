@@ -59,13 +59,14 @@ Result<void> pushRelease(GroupRun& run, const WantedService& wanted, const Seen&
   const bool is_first = !run.staged.contains(wanted.service);
   const std::vector<HostConnection*> before = std::exchange(run.staged[wanted.service], targets);
   const bool again = !is_first && before == targets;
-  const bool keeps_version =
-      !wanted.isMove() && seen.desired.at(wanted.service).version == wanted.version.str();
-  if (std::ranges::any_of(targets,
-                          [&](auto* host) { return std::ranges::count(before, host) == 0; }))
-    operation.events.phase(
-        fmt::format("pushing {}{} {} to {}", keeps_version ? "the current settings of " : "",
-                    wanted.service, wanted.version, counted(targets.size(), "host")));
+  // An edit of the manifest alone usually sends no release.
+  const bool sends_release =
+      wanted.isMove() || seen.desired.at(wanted.service).version != wanted.version.str();
+  if (sends_release && std::ranges::any_of(targets, [&](auto* host) {
+        return std::ranges::count(before, host) == 0;
+      }))
+    operation.events.phase(fmt::format("pushing {} {} to {}", wanted.service, wanted.version,
+                                       counted(targets.size(), "host")));
   operation.reached("push");
   Staging staging = stagingOf(wanted, placement, spec);
   staging.verified = again;

@@ -41,8 +41,7 @@ Remedies adviseOnHost(const Planned& planned, const Snapshot& now, const Placeme
     steps.push_back(stopRemedy(
         facts, one.instance.index,
         is_recorded ? fmt::format("Take {} out until {} is repaired", one.instance, host)
-                    : fmt::format("Take {} out if the fault is in {} and not in the release",
-                                  one.instance, host)));
+                    : fmt::format("Let the next attempt skip {} on {}", one.instance, host)));
   return steps;
 }
 

@@ -56,7 +56,7 @@ class FailureMessages(SimulatedFaults):
         self.c.append("services/api.yaml", "env: {MODE: b}\n")
         self.c.bed.ask("fill-disk", host=2)
         said = self.c.run("apply", "--yes", check=None).stderr
-        self.assertIn("pushing the current settings of api 1 to 2 hosts", said)
+        self.assertNotIn("pushing", said)
         self.assertIn("make room there, then repeat the command", said)
 
     def test_alerts_warns_that_no_master_leads(self):
