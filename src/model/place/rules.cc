@@ -365,10 +365,11 @@ std::string HostChooser::explainExclusion(const HostName& host) const {
                      foldNames(eligibleHosts(input_.inventory, input_.manifest)));
 }
 
-std::string HostChooser::explainExclusions() const {
+std::string HostChooser::explainExclusions(bool omits_avoided) const {
   std::map<std::pair<PlaceRule, std::string>, std::vector<HostName>> by_reason;
   for (const PlaceCandidate& one : table_->candidates)
-    if (const PlaceRuleRow* row = table_->findExclusion(one))
+    if (const PlaceRuleRow* row = table_->findExclusion(one);
+        row != nullptr && !(omits_avoided && row->rule == PlaceRule::kAvoided))
       by_reason[{row->rule, table_->describe(row->rule, one)}].push_back(one.name);
   std::vector<std::string> parts;
   for (const auto& [reason, hosts] : by_reason) {
@@ -377,7 +378,8 @@ std::string HostChooser::explainExclusions() const {
         "{}: {}{}", foldNames(hosts), reason.second,
         is_drained ? fmt::format(" until 'clusterctl undrain {}'", hosts.front()) : ""));
   }
-  return parts.empty() ? "its place has no hosts" : fmt::format("{}", fmt::join(parts, "; "));
+  if (parts.empty()) return omits_avoided ? "its place has no more" : "its place has no hosts";
+  return fmt::format("{}", fmt::join(parts, "; "));
 }
 
 std::vector<HostName> Placing::chosenHosts() const {
@@ -400,10 +402,11 @@ Result<Placing> placeAll(const PlaceInput& input, Placement previous) {
   for (int index = 0; hosts.size() < count; ++index) {
     if (hosts.contains(index)) continue;
     const std::optional<HostChoice> choice = chooser.chooseHost({service, index});
+    const bool is_retry = !input.avoided.empty();
     if (!choice)
       return fail(Code::kBadInput,
-                  "no host can take {}/{} ({}); add hosts to `place` in its manifest", service,
-                  index, chooser.explainExclusions());
+                  "no {}host can take {}/{} ({}); add hosts to `place` in its manifest",
+                  is_retry ? "other " : "", service, index, chooser.explainExclusions(is_retry));
     hosts[index] = choice->placed.host;
     chooser.add(choice->placed.host);
     placing.choices.push_back(*choice);

@@ -120,7 +120,7 @@ class HostChooser {
   // Why checkHost() refuses: "port 80 is taken by web".
   std::string explainExclusion(const HostName& host) const;
   // The same for all hosts of the place, by reason: "host[1-2]: down; host3: drained".
-  std::string explainExclusions() const;
+  std::string explainExclusions(bool omits_avoided = false) const;
 
  private:
   struct Table;

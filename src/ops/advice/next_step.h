@@ -24,6 +24,7 @@ struct NextStep {
   std::string do_first{};  // what the command needs, such as an edit of the inventory
   std::string loss{};      // what it gives up
   std::string needs{};     // what its reader lacks to run it, such as "SSH access"
+  std::string only_if{};   // a suspicion for the reader to confirm, before trying again
   bool operator==(const NextStep&) const = default;
 };
 using Remedies = std::vector<NextStep>;  // the safest comes first

@@ -479,9 +479,13 @@ std::string retiredInPart(const ServiceName& service, const Desired& desired) {
 
 std::string remediesText(const Remedies& remedies) {
   std::string text;
-  for (const NextStep& step : remedies)
-    text += fmt::format("{}{}, {}run '{}'{}{}", text.empty() ? "" : "; ", purposeOf(step),
-                        conditionsOf(step), step.command, step.loss.empty() ? "" : ": ", step.loss);
+  for (const NextStep& step : remedies) {
+    const bool is_certain = step.only_if.empty();
+    text += fmt::format("{}{}, {}run '{}'{}{}{}", text.empty() ? "" : "; ",
+                        is_certain ? purposeOf(step) : "if " + step.only_if, conditionsOf(step),
+                        step.command, is_certain ? "" : " and try again",
+                        step.loss.empty() ? "" : ": ", step.loss);
+  }
   return text;
 }
 

@@ -257,13 +257,14 @@ Result<void> stageRelease(Operation& operation, const Staging& staging,
 }
 
 void stageOnStandbys(Operation& operation, const Staging& staging,
-                     const std::vector<HostConnection*>& placed) {
+                     const std::vector<HostConnection*>& placed,
+                     const std::vector<HostName>& skipped) {
   std::vector<HostName> names;
   if (staging.manifest.failover) names = eligibleHosts(operation.inventory(), staging.manifest);
-  std::set<HostName> skipped;
-  for (const HostConnection* host : placed) skipped.insert(host->name);
+  std::set<HostName> no_spares(skipped.begin(), skipped.end());
+  for (const HostConnection* host : placed) no_spares.insert(host->name);
   std::erase_if(names, [&](const HostName& name) {
-    return skipped.contains(name) || operation.inventory().findHost(name) == nullptr;
+    return no_spares.contains(name) || operation.inventory().findHost(name) == nullptr;
   });
   if (!names.empty())
     operation.events.phase(fmt::format("pushing {} {} to {}, for future failovers",

@@ -50,9 +50,10 @@ std::vector<Result<PushOutcome>> stageOnEach(Operation& operation, const Staging
 
 // For a service with `failover`: stages it on the other hosts that `place` allows, so that it
 // survives the loss of the `placed` ones. If no host has it then, the registry's hosts store it for
-// the skipped ones. A host that fails causes only a warning.
+// the `skipped` ones. A host that fails causes only a warning.
 void stageOnStandbys(Operation& operation, const Staging& staging,
-                     const std::vector<HostConnection*>& placed);
+                     const std::vector<HostConnection*>& placed,
+                     const std::vector<HostName>& skipped);
 
 // Only the check of stageRelease(), for dry runs.
 [[nodiscard]] Result<void> checkHostsFit(Operation& operation, const ReleaseInfo& info,

@@ -72,7 +72,8 @@ Result<void> pushRelease(GroupRun& run, const WantedService& wanted, const Seen&
   staging.verified = again;
   CCTL_CHECK(stageRelease(operation, staging, targets));
   if (!again && !wanted.isMove() && !intent.instances.empty())
-    stageOnStandbys(operation, {*wanted.release, wanted.manifest(), spec}, targets);
+    stageOnStandbys(operation, {*wanted.release, wanted.manifest(), spec}, targets,
+                    intent.limits.skipped);
   return {};
 }
 

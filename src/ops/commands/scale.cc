@@ -262,7 +262,7 @@ void growElsewhere(Operation& operation, const ScaleRequest& request, ScaleOutco
     if (bad.size() == known) break;
     const Result<ScaleOutcome> more = resize(operation, request, bad);
     if (!more) {
-      operation.events.warning(request.service.str(), "cannot retry: " + more.error().message);
+      operation.events.warning(request.service.str(), more.error().message);
       break;
     }
     all.add(*more);

@@ -39,9 +39,9 @@ void reportOrder(const Operation& operation, const Planned& restart) {
   const std::vector<InstanceId> first = takenDownBy(restart.plan.waves.front());
   if (!serving.empty() && !first.empty() &&
       std::ranges::none_of(first, [&](const InstanceId& id) { return serving.contains(id); }))
-    operation.events.step(
-        foldNames(first),
-        "not serving, and will restart first; if that fails, the serving instances are left alone");
+    operation.events.phase(fmt::format(
+        "restarting {} first, because {} not serving; if that fails, nothing else is restarted",
+        foldNames(first), first.size() == 1 ? "it is" : "they are"));
 }
 
 // An older master would put the instance back into the configs of its clients.

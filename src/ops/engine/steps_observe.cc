@@ -184,7 +184,8 @@ Result<void> checkOtherHosts(const Execution& run, const Progress& progress) {
                   waiting->instance);
     operation.warnOnce(
         host.str(),
-        fmt::format("the host is down, so {} is changed only on the other hosts{}", run.service(),
+        fmt::format("the host is down, so the rollout of {} continues on the other hosts{}",
+                    run.service(),
                     run.manifest().failover ? "; failover waits until this command ends" : ""));
   }
   return {};

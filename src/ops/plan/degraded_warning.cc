@@ -51,13 +51,12 @@ std::string degradedWarning(const Planned& planned) {
   if (is_below_minimum ? std::ranges::any_of(plan.waves, &Wave::keeps)
                        : !is_degraded && !loses_majority)
     return {};
-  return fmt::format("{}{} of {} instances will serve while {} {} down{}{}{}",
-                     left > 0 ? "only " : "", left, members.size(), foldNames(dip->stopped),
-                     dip->stopped.size() == 1 ? "is" : "are",
+  return fmt::format("this command takes {} down; {}{} of {} instances will serve meanwhile{}{}{}",
+                     foldNames(dip->stopped), left > 0 ? "only " : "", left, members.size(),
                      is_below_minimum ? fmt::format(" (upgrade.min_serving is {})", least) : "",
                      missingPeersText(snapshot, *dip),
                      loses_majority ? "; that is no majority, so a service that needs a quorum is "
-                                      "down meanwhile"
+                                      "down"
                                     : "");
 }
 

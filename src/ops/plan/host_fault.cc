@@ -37,11 +37,12 @@ Remedies adviseOnHost(const Planned& planned, const Snapshot& now, const Placeme
   // Its other instances may have taken the change.
   if (is_recorded) there = failed;
   Remedies steps;
-  for (const Placed& one : there)
-    steps.push_back(stopRemedy(
-        facts, one.instance.index,
-        is_recorded ? fmt::format("Take {} out until {} is repaired", one.instance, host)
-                    : fmt::format("Let the next attempt skip {} on {}", one.instance, host)));
+  for (const Placed& one : there) {
+    NextStep& step = steps.emplace_back(
+        stopRemedy(facts, one.instance.index,
+                   fmt::format("Take {} out until {} is repaired", one.instance, host)));
+    if (!is_recorded) step.only_if = fmt::format("{} is at fault rather than the release", host);
+  }
   return steps;
 }
 

@@ -83,7 +83,7 @@ class FailureMessages(SimulatedFaults):
         self.deployed("api", "1", place="{group: pool, count: 1}")
         self.break_starts(lambda *_: True)
         done = self.c.run("scale", "api", "2", check=3)
-        self.assertRegex(done.stderr, r"cannot retry: no host can take \w+/1 \(host3: the instance has failed there")
+        self.assertIn("warning: api: no other host can take api/1 (its place has no more)", done.stderr)
         self.assertIn("api now: 1 instance serves version 1\napi: not scaled", done.stdout)
 
     def test_a_failed_move_says_what_serves(self):

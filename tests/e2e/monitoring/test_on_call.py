@@ -226,7 +226,7 @@ class DeadHostTest(SiteCase):
         self.c.bed.kill(3)
         for command in "apply --set web=2 --set api=2", "restart web", "retire api --yes":
             warnings = self.c.run("-q", *command.split(), "--skip-unreachable", check=4).stderr
-            about_host = warnings.split("warning: web: only 1 of 3 instances will serve")[0]
+            about_host = warnings.split("warning: web: this command takes web/0 down; only 1 of 3")[0]
             self.assertRegex(about_host, r"^warning: host3: .*'clusterctl sync' reaches it\n$")
             self.assertEqual(warnings.count("warning: host3"), 1)
 

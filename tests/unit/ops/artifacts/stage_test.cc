@@ -40,7 +40,7 @@ struct StagingWorld {
       const std::vector placed = {operation.fleet.await(HostName("host1")).value()};
       const ops::Staging staging{release, manifest, spec};
       CHECK(ops::stageRelease(operation, staging, placed).has_value());
-      ops::stageOnStandbys(operation, staging, placed);
+      ops::stageOnStandbys(operation, staging, placed, {});
       return Report{};
     };
     return run(world, {"stage", work}, options);

@@ -75,8 +75,7 @@ TEST_CASE_FIXTURE(Replicated, "serving: one bad disk does not block the other re
   const int first = pid(1);
   CHECK(exitOf(restart("svc")) == 2);
   CHECK(pid(1) != first);
-  CHECK(last.warned("only 1 of 3 instances will serve while svc/"));
-  CHECK(last.warned("is down, because svc/2 on host3 is not ready"));
+  CHECK(last.warned("1 of 3 instances will serve meanwhile, because svc/2 on host3 is not ready"));
 }
 
 TEST_CASE_FIXTURE(Replicated, "serving: what worked in 0.9.0 still does") {
@@ -330,7 +329,7 @@ TEST_CASE_FIXTURE(Replicated, "serving: a restart says that it begins with a bro
   begin(3, "9100", "min_serving: 2, ");
   breakDisk(world, world.host(3));
   CHECK(exitOf(restart("svc")) == 2);
-  CHECK(said("svc/2: not serving, and will restart first"));
+  CHECK(said("restarting svc/2 first, because it is not serving"));
 }
 
 }  // namespace
