@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <nlohmann/json.hpp>
+#include <set>
 
 #include "base/text.h"
 #include "cli/exit_codes.h"
@@ -52,6 +53,19 @@ Json deployJson(const ops::DeployRequest& request, const ops::DeployOutcome& out
   return json;
 }
 
+// Empty if as many instances serve as were meant to run before the change.
+std::string shortfallText(const ops::DeployOutcome& outcome) {
+  if (!outcome.serving) return "";
+  std::set<InstanceId> expected;
+  for (const ObservedInstance& one : outcome.planned.observed)
+    if (one.id.service == outcome.service && one.current && one.wanted) expected.insert(one.id);
+  size_t serving = 0;
+  for (const auto& [version, count] : *outcome.serving) serving += count;
+  if (serving >= expected.size()) return "";
+  return fmt::format(", but only {} of {} instances of {} {}", serving, expected.size(),
+                     outcome.service, serving == 1 ? "serves" : "serve");
+}
+
 // After a rollback. Versions other than the previous one may have been running too.
 std::string asBefore(const ops::DeployOutcome& outcome) {
   const std::string& before = outcome.previous_version;
@@ -70,7 +84,7 @@ std::string asBefore(const ops::DeployOutcome& outcome) {
   if (!others.empty()) return fmt::format("all is as before: {}, but {}", before, others);
   if (!outcome.unfinished.empty())
     return fmt::format("all is as it was, with the rollout of {} not finished", outcome.unfinished);
-  return fmt::format("version {} is back", before);
+  return fmt::format("version {} is back{}", before, shortfallText(outcome));
 }
 
 // The last line of a deploy, which gives the state now.
@@ -248,22 +262,14 @@ int showOutcomes(Context& context, const ops::DeployRequest& request,
 }
 
 // Empty after a failure, when it would read as a success.
-std::string rollbackDifferenceText(const ServiceName& service,
-                                   const ops::RollbackOutcome& outcome) {
-  if (std::ranges::any_of(outcome.processes, [](const ops::DeployOutcome& one) {
-        return one.error || !one.failures.empty();
-      }))
-    return "";
-  const std::string& before = outcome.processes.front().previous_version;
-  std::vector<std::string> parts;
-  if (before != outcome.version.str())
-    parts.push_back(fmt::format("version {} → {}", before, outcome.version));
-  if (!outcome.settings.empty())
-    parts.push_back(fmt::format("settings: {}", fmt::join(outcome.settings, ", ")));
-  return parts.empty()
-             ? ""
-             : printableLine(fmt::format("rollback of {}: {}", service, fmt::join(parts, "; "))) +
-                   "\n";
+std::string undoneSettingsText(const ServiceName& service, const ops::RollbackOutcome& outcome) {
+  const bool has_failed = std::ranges::any_of(outcome.processes, [](const ops::DeployOutcome& one) {
+    return one.error || !one.failures.empty();
+  });
+  if (has_failed || outcome.settings.empty()) return "";
+  return printableLine(fmt::format("the rollback of {} covers these settings: {}", service,
+                                   fmt::join(outcome.settings, ", "))) +
+         "\n";
 }
 
 }  // namespace
@@ -280,7 +286,7 @@ int showRollback(Context& context, const ops::DeployRequest& request,
                   {"kept", outcome.kept},
                   {"already_undone", !outcome.done.empty()}};
   if (outcome.done.empty()) {
-    if (!context.json()) context.print(rollbackDifferenceText(request.service, outcome));
+    if (!context.json()) context.print(undoneSettingsText(request.service, outcome));
     return showOutcomes(context, request, outcome.processes,
                         {.keys = keys, .is_partial = outcome.leaves_process});
   }

@@ -186,9 +186,10 @@ size_t stageOrWarn(Operation& operation, const Staging& staging, const std::vect
   const ReleaseInfo& info = staging.release.info;
   for (const auto& [name, error] : errors)
     if (error.code != Code::kCancelled)
-      warnOfHost(operation, name, error,
-                 fmt::format("could not copy {} {} there for {}: {}", info.service, info.version,
-                             purpose, withoutHost(name, error.message)));
+      warnOfHost(
+          operation, name, error,
+          fmt::format("{} {} was not copied to it for {} ({}); see 'clusterctl doctor --limit {}'",
+                      info.service, info.version, purpose, withoutHost(name, error.message), name));
   return names.size() - errors.size();
 }
 

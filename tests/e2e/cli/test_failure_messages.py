@@ -24,12 +24,17 @@ class FailureMessages(SimulatedFaults):
         self.assertIn("api/0 on host1: the new process ended with exit status 3", said)
         self.assertRegex(said, r"api now: 2 instances serve version 1\napi 2: failed .*; version 1 is back\n$")
 
-    def test_a_failed_rollback_does_not_announce_the_version_as_its_result(self):
-        self.deployed("api", "1", "2")
-        self.break_starts(lambda _service, version: version == "1")
-        said = self.c.run("rollback", "api", check=3).stdout
-        self.assertNotIn("version 2 → 1", said)
-        self.assertIn("api now: 2 instances serve version 2", said)
+    def test_a_deploy_that_leaves_an_instance_down_does_not_sound_like_a_recovery(self):
+        self.deployed("api", "1")
+        self.c.release("api", "2")
+        usual = self.c.bed.behavior
+        self.c.bed.behavior = lambda process, host: {"crashes": True} if host == 1 else usual(process, host)
+        self.c.bed.ask("kill-process", host=1, pid=self.c.bed.processes(1)[0]["pid"])
+        self.c.bed.ask("sleep", ms=6000)
+        done = self.c.run("deploy", "api", "2", check=None)
+        self.assertIn("if host1 is at fault rather than the release, run 'clusterctl stop api/0'", done.stdout)
+        self.assertIn("version 1 is back, but only 1 of 2 instances of api serves", done.stdout)
+        self.assertNotIn("incomplete rollout", done.stderr)
 
     def test_a_deploy_of_an_application_counts_what_serves_of_each_process(self):
         self.c.web("app", more="processes: {web: {}, worker: {place: {hosts: [host3]}}}\n")
