@@ -85,8 +85,9 @@ std::string serviceText(const ops::ServicePlan& plan, bool diff, const Painter& 
     if (!plan.retired.empty()) return text + fmt::format("{}: {}\n", plan.service, plan.retired);
     return text + fmt::format("{}: never deployed; '{}' does\n", plan.service, plan.deploy_command);
   }
-  const std::string name =
-      plan.version.empty() ? plan.service.str() : fmt::format("{} {}", plan.service, plan.version);
+  const std::string name = plan.version.empty()
+                               ? plan.service.str()
+                               : fmt::format("{} (version {})", plan.service, plan.version);
   if (plan.isGone())
     text += painter.paint(Style::kBold, name + ": no longer in the inventory") + "\n";
   else

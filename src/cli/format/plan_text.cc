@@ -43,7 +43,7 @@ struct StepWords {
   }
   std::string operator()(const ObserveStep& step) const {
     return step.duration.count() > 0 ? "observe them for " + humanDuration(step.duration)
-                                     : "check that the new ones are ready";
+                                     : "check that the new ones are still ready";
   }
   std::string operator()(const RestartStep&) const { return "restart"; }
   std::string operator()(const PublishStep&) const { return "send clients to them"; }

@@ -188,8 +188,9 @@ size_t stageOrWarn(Operation& operation, const Staging& staging, const std::vect
     if (error.code != Code::kCancelled)
       warnOfHost(
           operation, name, error,
-          fmt::format("{} {} was not copied to it for {} ({}); see 'clusterctl doctor --limit {}'",
-                      info.service, info.version, purpose, withoutHost(name, error.message), name));
+          fmt::format("{}, so it did not get the copy of {} {} that {} need; see 'clusterctl "
+                      "doctor --limit {}'",
+                      withoutHost(name, error.message), info.service, info.version, purpose, name));
   return names.size() - errors.size();
 }
 
