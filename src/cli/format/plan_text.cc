@@ -37,21 +37,20 @@ std::string placeText(const PlannedChange& change) {
 }
 
 // Each step in a few words; without its instances, which the changes name.
+// Programs read these words in the JSON output, so they stay as they were released.
 struct StepWords {
-  std::string operator()(const StartStep&) const {
-    return "start the new processes, and wait until they are ready";
-  }
+  std::string operator()(const StartStep&) const { return "start, wait until ready"; }
   std::string operator()(const ObserveStep& step) const {
-    return step.duration.count() > 0 ? "observe them for " + humanDuration(step.duration)
-                                     : "check that the new ones are still ready";
+    return step.duration.count() > 0 ? "observe " + humanDuration(step.duration)
+                                     : "check that all are ready";
   }
   std::string operator()(const RestartStep&) const { return "restart"; }
-  std::string operator()(const PublishStep&) const { return "send clients to them"; }
-  std::string operator()(const WithdrawStep&) const { return "withdraw the endpoints"; }
+  std::string operator()(const PublishStep&) const { return "publish"; }
+  std::string operator()(const WithdrawStep&) const { return "withdraw"; }
   std::string operator()(const DrainStep& step) const {
-    return "drain the old processes for up to " + humanDuration(step.most);
+    return "drain up to " + humanDuration(step.most);
   }
-  std::string operator()(const StopStep&) const { return "stop the old ones"; }
+  std::string operator()(const StopStep&) const { return "stop the old"; }
   std::string operator()(const ForgetStep&) const { return "remove from the host"; }
   std::string operator()(const MarkStep&) const { return "record"; }
   std::string operator()(const ReloadStep& step) const {
@@ -69,6 +68,24 @@ struct StepWords {
   std::string operator()(const Other& step) const {
     return std::string(stepName(step));
   }
+};
+
+// For people, the steps of a replacement also say which processes they act on.
+struct StepPhrases : StepWords {
+  using StepWords::operator();
+  std::string operator()(const StartStep&) const {
+    return "start the new processes, and wait until they are ready";
+  }
+  std::string operator()(const ObserveStep& step) const {
+    return step.duration.count() > 0 ? "observe them for " + humanDuration(step.duration)
+                                     : "check that the new ones are still ready";
+  }
+  std::string operator()(const PublishStep&) const { return "send clients to them"; }
+  std::string operator()(const WithdrawStep&) const { return "withdraw the endpoints"; }
+  std::string operator()(const DrainStep& step) const {
+    return "drain the old processes for up to " + humanDuration(step.most);
+  }
+  std::string operator()(const StopStep&) const { return "stop the old ones"; }
 };
 
 std::string actionText(const PlanInput& input, const PlannedChange& change) {
@@ -173,16 +190,17 @@ std::string reasonsText(const PlannedChange& change) {
   return fmt::format("{}", fmt::join(reasons, "; "));
 }
 
+template <typename Wording>
 std::vector<std::string> wordsOfSteps(const Wave& wave) {
   std::vector<std::string> words;
-  for (const Step& step : wave.steps) words.push_back(std::visit(StepWords{}, step));
+  for (const Step& step : wave.steps) words.push_back(std::visit(Wording{}, step));
   if (!wave.watched.empty())
     words.push_back("watch until published for " + humanDuration(wave.watch));
   return words;
 }
 
 std::string stepsText(const Wave& wave) {
-  return fmt::format("{}", fmt::join(wordsOfSteps(wave), " → "));
+  return fmt::format("{}", fmt::join(wordsOfSteps<StepPhrases>(wave), " → "));
 }
 
 std::string planText(const PlanInput& input, const Plan& plan, const Painter& painter) {
@@ -296,7 +314,7 @@ Json planJson(const PlanInput& input, const Plan& plan, bool diff) {
   for (const PlannedChange& change : changesOf(input, plan))
     changes.push_back(changeJson(change, diff));
   for (const Wave& wave : plan.waves)
-    waves.push_back({{"title", wave.title}, {"steps", wordsOfSteps(wave)}});
+    waves.push_back({{"title", wave.title}, {"steps", wordsOfSteps<StepWords>(wave)}});
   for (const InstanceId& id : plan.kept) kept.push_back(id.text());
   for (const InstanceId& id : plan.held) held.push_back(id.text());
   Json runs = Json::array();

@@ -2,6 +2,8 @@
 
 #include <doctest/doctest.h>
 
+#include <nlohmann/json.hpp>
+
 using namespace cctl;
 using namespace cctl::cli;
 
@@ -35,4 +37,11 @@ TEST_CASE("a difference is shown once for all instances that have it") {
 TEST_CASE("control characters of a file do not reach the terminal") {
   const std::string text = diffText({replacing(0, "", "a\x1b[2Jb\n")}, Painter(false));
   CHECK(text.find("+a\\x1b[2Jb\n") != std::string::npos);
+}
+
+TEST_CASE("the JSON output keeps the released names of steps") {
+  Plan plan;
+  plan.waves.push_back({.title = "web/0", .steps = {PublishStep{}, StopStep{}}});
+  CHECK(planJson({}, plan, false)["waves"][0]["steps"] == Json{"publish", "stop the old"});
+  CHECK(stepsText(plan.waves[0]) == "send clients to them → stop the old ones");
 }
