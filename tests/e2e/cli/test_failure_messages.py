@@ -28,7 +28,7 @@ class FailureMessages(SimulatedFaults):
         self.deployed("api", "1")
         self.c.release("api", "2")
         usual = self.c.bed.behavior
-        self.c.bed.behavior = lambda process, host: {"crashes": True} if host == 1 else usual(process, host)
+        self.c.bed.behavior = lambda process, host: {"crashes": True} if host == "host1" else usual(process, host)
         self.c.bed.ask("kill-process", host=1, pid=self.c.bed.processes(1)[0]["pid"])
         self.c.bed.ask("sleep", ms=6000)
         done = self.c.run("deploy", "api", "2", check=None)

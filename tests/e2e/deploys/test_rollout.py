@@ -756,7 +756,7 @@ class UnreachableTest(Scenarios):
     def test_a_host_lost_midway_is_left_out_within_the_budget(self):
         done = self.lose_host3_midway("midway", ", max_unreachable: 1")
         self.assertEqual(done.returncode, 4, done.stdout + done.stderr)
-        self.assertIn("skipped: host3", done.stdout)
+        self.assertIn("1 unreachable on host3", done.stdout)
         self.assertEqual(self.near("midway"), ["1.1.0", "1.1.0"])
         self.check_repaired("midway", "partial")
 

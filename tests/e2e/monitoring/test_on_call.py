@@ -97,7 +97,7 @@ class VisitorsTest(VisitorCase):
             self.assertRegex(problem["text"], rf"requests to {SHOP}/ failed .* the last change was deploy 500 by")
             self.c.run("status", "--fail-on", "warning", check=2)
             advice = problem["next"][0]["command"].split()[1:]
-            self.assertIn("version 500 → 200", self.c.run(*advice).stdout)
+            self.assertIn("shop 200: 1 of 1 instance ready", self.c.run(*advice).stdout)
             self.assertIn("was already undone by", self.c.run(*advice).stdout)
             wait_for(lambda: not self.problems("errors"), what="the problem's end")
             self.c.run("status", "--fail-on", "warning")
