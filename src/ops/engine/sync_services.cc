@@ -62,13 +62,9 @@ void warnOfRemaining(Operation& operation, const Snapshot& snapshot, const Recon
 }
 
 void addToSynced(const Snapshot& snapshot, const Reconciled& done, Extent extent,
-                 const Changed& changed, ServicesSynced& synced) {
+                 ServicesSynced& synced) {
   const auto is_recovery = [](const Drift& one) { return one.is_recovery; };
-  std::vector<Drift> news = done.repaired;
-  // A command reports the end of its own rollout itself.
-  if (changed.services.contains(snapshot.service) && !changed.taken_over.contains(snapshot.service))
-    std::erase_if(news, [](const Drift& one) { return one.kind == Wrong::kInterrupted; });
-  for (std::string& line : repairLines(news)) synced.reconciled.push_back(std::move(line));
+  for (std::string& line : repairLines(done.repaired)) synced.reconciled.push_back(std::move(line));
   for (const Drift& one : done.repaired)
     if (one.kind == Wrong::kHealth || one.kind == Wrong::kAddress)
       synced.changed.push_back(one.repaired);
@@ -142,7 +138,7 @@ Result<void> reconcileServices(Operation& operation, ObservedCluster& cluster, E
     if (!reconciled || reconciled->has_acted) cluster.whole.reset();
     CCTL_TRY(const Reconciled done, std::move(reconciled));
     warnOfRemaining(operation, snapshot->second, done, policy, extent);
-    addToSynced(snapshot->second, done, extent, changed, synced);
+    addToSynced(snapshot->second, done, extent, synced);
   }
   return {};
 }

@@ -406,8 +406,8 @@ void checkRollout(const Snapshot& snapshot, Differences& found) {
   one.problem = openChangeText(desired);
   one.remedies = forOpenChange(factsOf(snapshot));
   one.repaired = desired.version.empty()
-                     ? rollout + " is over, and no instance runs"
-                     : withRemedies(fmt::format("{} is over, and version {} remains deployed",
+                     ? rollout + " is cancelled, and no instance runs"
+                     : withRemedies(fmt::format("{} is cancelled, and version {} remains deployed",
                                                 rollout, desired.version),
                                     {commandStep("See whether anything is left to do",
                                                  "plan " + snapshot.service.str(), Aim::kInspect)});

@@ -141,7 +141,7 @@ HostVerdict Detector::judge(const HostName& name, const Watched& host, Millis no
             "it has booted without its shim, so it runs no service" + error};
   if (quiet >= downAfter() && !host.found_silent.empty())
     return {name, HostState::kDown,
-            fmt::format("no heartbeat for {}, and {} got no answer from its sshd",
+            fmt::format("no heartbeat for {}, and {} could not reach it over SSH either",
                         humanDuration(silence), fmt::join(host.found_silent, ", "))};
   if (quiet >= downAfter() * kPatienceWithoutWitness)
     return {name, HostState::kDown,

@@ -951,7 +951,7 @@ class AfterAKillTest(Scenarios):
         self.assertNotIn("undone", said.stdout + said.stderr)
         _, done = self.c.run_faulty(1, "kill", "deploy", "undone", "2.0.0", name="start")
         self.assertEqual(done.returncode, -9)
-        self.assertIn("is over, and version 1.0.0 remains deployed", self.c.run("sync").stderr)
+        self.assertIn("is cancelled, and version 1.0.0 remains deployed", self.c.run("sync").stderr)
         again = self.c.run("sync")
         self.assertNotIn("undone", again.stdout + again.stderr)
 
