@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <nlohmann/json.hpp>
-#include <set>
 
 #include "base/text.h"
 #include "cli/exit_codes.h"
@@ -11,6 +10,7 @@
 #include "cli/format/report.h"
 #include "cli/repository/commit_build.h"
 #include "cli/terminal/escape.h"
+#include "model/core/node_set.h"
 #include "ops/advice/remedies.h"
 
 namespace cctl::cli {
@@ -53,17 +53,9 @@ Json deployJson(const ops::DeployRequest& request, const ops::DeployOutcome& out
   return json;
 }
 
-// Empty if as many instances serve as were meant to run before the change.
-std::string shortfallText(const ops::DeployOutcome& outcome) {
-  if (!outcome.serving) return "";
-  std::set<InstanceId> expected;
-  for (const ObservedInstance& one : outcome.planned.observed)
-    if (one.id.service == outcome.service && one.current && one.wanted) expected.insert(one.id);
-  size_t serving = 0;
-  for (const auto& [version, count] : *outcome.serving) serving += count;
-  if (serving >= expected.size()) return "";
-  return fmt::format(", but only {} of {} instances of {} {}", serving, expected.size(),
-                     outcome.service, serving == 1 ? "serves" : "serve");
+std::string downText(const std::vector<InstanceId>& down) {
+  if (down.empty()) return "";
+  return fmt::format(", but {} {} not serving", foldNames(down), down.size() == 1 ? "is" : "are");
 }
 
 // After a rollback. Versions other than the previous one may have been running too.
@@ -84,7 +76,7 @@ std::string asBefore(const ops::DeployOutcome& outcome) {
   if (!others.empty()) return fmt::format("all is as before: {}, but {}", before, others);
   if (!outcome.unfinished.empty())
     return fmt::format("all is as it was, with the rollout of {} not finished", outcome.unfinished);
-  return fmt::format("version {} is back{}", before, shortfallText(outcome));
+  return fmt::format("version {} is back{}", before, downText(outcome.down));
 }
 
 // The last line of a deploy, which gives the state now.

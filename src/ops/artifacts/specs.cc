@@ -76,8 +76,7 @@ Result<void> pushSpec(Operation& operation, const ServiceName& service, const st
       errors, [](const auto& one) { return one.second.code == Code::kNoSpace; });
   return fail(codeOf(countAsAway(errors)),
               "nothing was started or stopped: could not store the spec of {} on {}{}",
-              service, hostErrorsText(errors),
-              lacks_room ? "\nmake room there, then repeat the command" : "");
+              service, hostErrorsText(errors), lacks_room ? kAdviceOnFullHost : "");
 }
 
 std::vector<HostName> hostsToAsk(const Inventory& inventory, const Desired& desired) {

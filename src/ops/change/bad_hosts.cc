@@ -1,5 +1,6 @@
 #include "ops/change/bad_hosts.h"
 
+#include "ops/artifacts/specs.h"
 #include "ops/artifacts/stage.h"
 #include "ops/change/observe.h"
 #include "ops/change/observe_intent.h"
@@ -20,7 +21,10 @@ Result<HostErrors> findUnfitHosts(Operation& operation, const WantedService& wan
   if (!snapshot) return fail(error);
   const bool is_recovery = isRecovery(*snapshot, intent);
   if (!mayLeaveOut(error, is_recovery, intent.skips_unfit)) {
-    if (mayLeaveOut(error, false, true)) error.message += fmt::format("\n{}", kAdviceOnUnfitHost);
+    if (mayLeaveOut(error, false, true))
+      error.message += error.message.ends_with(kAdviceOnFullHost)
+                           ? "; or add --skip-unreachable to go on without that host"
+                           : fmt::format("\n{}", kAdviceOnUnfitHost);
     return fail(error);
   }
   const std::string spec = intent.setting.spec();

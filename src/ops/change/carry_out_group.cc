@@ -319,6 +319,7 @@ void describeFailure(Operation& operation, const Planned& planned, DeployOutcome
       observePeers(operation, outcome.service, {outcome.skipped.begin(), outcome.skipped.end()});
   if (!peers) return;
   outcome.serving = peers->servingByVersion();
+  outcome.down = peers->down();
   outcome.next = adviseOnFailures(planned, peers->snapshot, outcome.failures, !outcome.error);
 }
 

@@ -92,6 +92,7 @@ DeployOutcome combineOutcomes(const DeployOutcomes& outcomes) {
     if (all.shares.empty()) all.shares = one.shares;
     if (!all.post_deploy) all.post_deploy = one.post_deploy;
     appendTo(all.backups, one.backups);
+    appendTo(all.down, one.down);
     for (const NextStep& step : one.next)
       if (std::ranges::count(all.next, step) == 0) all.next.push_back(step);
     all.instances += one.instances;

@@ -31,7 +31,8 @@ struct DeployOutcome : ChangeOutcome {
   std::vector<InstanceFailure> backups;        // that have failed or must be restored; the same
   // After a failure: how many instances of each version serve. Nullopt if that is unknown.
   std::optional<std::map<Version, size_t>> serving;
-  Remedies next;  // ways round the failures
+  std::vector<InstanceId> down;  // after a failure: those that should serve, and do not
+  Remedies next;                 // ways round the failures
 
   std::vector<InstanceFailure> laterFailures() const;  // those two
   // False for a new instance, which is removed with its log if it fails. The evidence has a copy.

@@ -116,6 +116,14 @@ std::map<Version, size_t> ObservedPeers::servingByVersion() const {
   return counts;
 }
 
+std::vector<InstanceId> ObservedPeers::down() const {
+  std::vector<InstanceId> found;
+  for (const Placed& one : placementOf(snapshot.service, snapshot.desired))
+    if (!serving.contains(one.instance) && standingOf(snapshot, one).isWanted())
+      found.push_back(one.instance);
+  return found;
+}
+
 Result<ObservedPeers> observePeers(const Execution& run, const Progress& progress) {
   return observePeers(run.operation, run.service(), givenUpBy(run, progress));
 }

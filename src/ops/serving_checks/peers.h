@@ -25,6 +25,8 @@ struct ObservedPeers {
   std::set<InstanceId> serving;
 
   std::map<Version, size_t> servingByVersion() const;
+  // The placed instances that do not serve, except those that an operator has stopped or drained.
+  std::vector<InstanceId> down() const;
 };
 // Observes all instances of the plan's service. It does not wait for hosts that the plan has given
 // up.

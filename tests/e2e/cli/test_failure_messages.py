@@ -33,8 +33,14 @@ class FailureMessages(SimulatedFaults):
         self.c.bed.ask("sleep", ms=6000)
         done = self.c.run("deploy", "api", "2", check=None)
         self.assertIn("if host1 is at fault rather than the release, run 'clusterctl stop api/0'", done.stdout)
-        self.assertIn("version 1 is back, but only 1 of 2 instances of api serves", done.stdout)
-        self.assertNotIn("incomplete rollout", done.stderr)
+        self.assertIn("version 1 is back, but api/0 is not serving\n", done.stdout)
+
+    def test_a_failed_deploy_does_not_call_a_stopped_instance_down(self):
+        self.deployed("api", "1")
+        self.c.release("api", "2")
+        self.c.run("stop", "api/1", "--yes")
+        self.break_starts(lambda _service, version: version == "2")
+        self.assertRegex(self.c.run("deploy", "api", "2", check=3).stdout, "; version 1 is back\n$")
 
     def test_a_deploy_of_an_application_counts_what_serves_of_each_process(self):
         self.c.web("app", more="processes: {web: {}, worker: {place: {hosts: [host3]}}}\n")
@@ -62,7 +68,8 @@ class FailureMessages(SimulatedFaults):
         self.c.bed.ask("fill-disk", host=2)
         said = self.c.run("apply", "--yes", check=None).stderr
         self.assertNotIn("pushing", said)
-        self.assertIn("make room there, then repeat the command", said)
+        self.assertIn("make room there, then repeat the command; or add --skip-unreachable", said)
+        self.assertNotIn("repair that host", said)
 
     def test_alerts_warns_that_no_master_leads(self):
         self.deployed("api", "1")
