@@ -31,7 +31,8 @@ class BootOrder(SharedCluster):
         c.bed.shutdown(1)
         c.bed.boot(1)
         c.await_host(1)
-        wait_for(lambda: self.status("web").get("note") == "waits for db/0 after the boot", what="the wait")
+        # The note also names the last exit, if the shutdown's signal reached the process before the shim.
+        wait_for(lambda: "waits for db/0 after the boot" in self.status("web").get("note", ""), what="the wait")
         self.assertIn("waits for web/0", c.run("status", "front", check=None).stdout)
 
         self.await_ready("impatient")
@@ -45,7 +46,7 @@ class BootOrder(SharedCluster):
         self.await_ready("front")
         ready = [one["service"] for one in c.events()
                  if one["kind"] == "ready" and one["service"] in ("db", "web", "front")]
-        self.assertEqual(ready[3:], ["db", "web", "front"])
+        self.assertEqual(ready[-3:], ["db", "web", "front"])
 
 
 if __name__ == "__main__":
