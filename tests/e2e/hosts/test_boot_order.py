@@ -32,7 +32,8 @@ class BootOrder(SharedCluster):
         c.bed.boot(1)
         c.await_host(1)
         # The note also names the last exit, if the shutdown's signal reached the process before the shim.
-        wait_for(lambda: "waits for db/0 after the boot" in self.status("web").get("note", ""), what="the wait")
+        notes = "waits for db/0 after the boot", "waits for db/0 after the boot; last signal 15 (TERM)"
+        wait_for(lambda: self.status("web").get("note") in notes, what="the wait")
         self.assertIn("waits for web/0", c.run("status", "front", check=None).stdout)
 
         self.await_ready("impatient")
@@ -46,7 +47,7 @@ class BootOrder(SharedCluster):
         self.await_ready("front")
         ready = [one["service"] for one in c.events()
                  if one["kind"] == "ready" and one["service"] in ("db", "web", "front")]
-        self.assertEqual(ready[-3:], ["db", "web", "front"])
+        self.assertEqual(ready[3:], ["db", "web", "front"])
 
 
 if __name__ == "__main__":
