@@ -1,4 +1,6 @@
 #include "http/message.h"
+#include <charconv>
+#include <ctime>
 
 namespace cctl::http {
 
@@ -6,6 +8,17 @@ std::optional<std::string> findHeader(const Headers& headers, std::string_view n
   for (const auto& [candidate, value] : headers)
     if (candidate == name) return value;
   return std::nullopt;
+}
+
+std::optional<WallTime> retryAfter(const Headers& headers, WallTime now) {
+  const std::string value = findHeader(headers, "retry-after").value_or("");
+  const char* end = value.data() + value.size();
+  if (uint32_t seconds = UINT32_MAX;
+      !value.empty() && std::from_chars(value.data(), end, seconds).ptr == end)
+    return now + std::chrono::seconds(seconds);
+  std::tm date{};
+  if (::strptime(value.c_str(), "%a, %d %b %Y %H:%M:%S GMT", &date) == nullptr) return std::nullopt;
+  return WallTime(std::chrono::seconds(::timegm(&date)));
 }
 
 std::string lowerCase(std::string_view text) {

@@ -8,6 +8,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/clock.h"
 #include "base/result.h"
 
 namespace cctl::http {
@@ -17,6 +18,8 @@ using Headers = std::vector<std::pair<std::string, std::string>>;
 
 // The first value of a received header. `name` must be in lower case.
 std::optional<std::string> findHeader(const Headers& headers, std::string_view name);
+// The time that the header Retry-After names, in seconds from `now` or as a date.
+std::optional<WallTime> retryAfter(const Headers& headers, WallTime now);
 std::string lowerCase(std::string_view text);
 
 // Returns the next part of a streamed body, and "" at its end.

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <nlohmann/json.hpp>
 
+#include "base/byte_order_mark.h"
 #include "base/json.h"
 #include "base/split.h"
 #include "cli/repository/procfile.h"
@@ -220,7 +221,7 @@ std::string expandVariables(std::string_view text, const StageVariables& values)
 Result<FinalStage> readFinalStage(std::string_view dockerfile) {
   if (dockerfile.find('\0') != std::string_view::npos)
     return fail(Code::kBadInput, "the Dockerfile has a NUL byte; save it as UTF-8");
-  if (dockerfile.starts_with("\xEF\xBB\xBF")) dockerfile.remove_prefix(3);
+  dockerfile = withoutByteOrderMark(dockerfile);
   StageReader reader;
   for (const Instruction& one : instructionsOf(dockerfile)) reader.read(one);
   return reader.finish();

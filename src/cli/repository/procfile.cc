@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <set>
 
+#include "base/byte_order_mark.h"
 #include "base/digest.h"
 #include "base/split.h"
 #include "model/core/route.h"
@@ -32,7 +33,7 @@ std::string_view withoutBlanks(std::string_view text) {
 }
 
 Result<Procfile> parseProcfile(std::string_view text) {
-  if (text.starts_with("\xEF\xBB\xBF")) text.remove_prefix(3);
+  text = withoutByteOrderMark(text);
   Procfile processes;
   int number = 0;
   for (std::string_view line : splitAt(text, "\n")) {

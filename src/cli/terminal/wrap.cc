@@ -1,11 +1,36 @@
 #include "cli/terminal/wrap.h"
 
 #include <algorithm>
+#include <clocale>
+#include <cwchar>
 
 namespace cctl::cli {
 namespace {
 
-bool startsCharacter(char byte) { return (static_cast<unsigned char>(byte) & 0xC0) != 0x80; }
+struct Prefix {
+  size_t bytes = 0;
+  size_t columns = 0;
+};
+
+// The longest start of the UTF-8 `text` that takes at most `most` columns of a terminal.
+Prefix prefixWithin(std::string_view text, size_t most) {
+  static const locale_t kUtf8 = ::newlocale(LC_CTYPE_MASK, "C.UTF-8", nullptr);
+  const locale_t previous = ::uselocale(kUtf8);
+  Prefix prefix;
+  while (prefix.bytes < text.size()) {
+    wchar_t character = 0;
+    std::mbstate_t state{};
+    const size_t rest = text.size() - prefix.bytes;
+    const size_t length = std::mbrtowc(&character, &text[prefix.bytes], rest, &state);
+    const bool is_valid = length > 0 && length <= rest;
+    const int width = is_valid ? ::wcwidth(character) : -1;
+    const size_t columns = prefix.columns + (width < 0 ? 1 : static_cast<size_t>(width));
+    if (columns > most) break;
+    prefix = {prefix.bytes + (is_valid ? length : 1), columns};
+  }
+  ::uselocale(previous);
+  return prefix;
+}
 
 size_t visibleWidth(std::string_view text) {
   size_t hidden = 0;
@@ -38,15 +63,11 @@ std::string wrappedLine(std::string_view line, size_t columns) {
 
 }  // namespace
 
-size_t widthOf(std::string_view text) {
-  return static_cast<size_t>(std::count_if(text.begin(), text.end(), startsCharacter));
-}
+size_t widthOf(std::string_view text) { return prefixWithin(text, SIZE_MAX).columns; }
 
 std::string shortened(std::string_view text, size_t width) {
   if (widthOf(text) <= width) return std::string(text);
-  size_t end = 0;
-  for (size_t characters = 0; !startsCharacter(text[end]) || ++characters < width;) ++end;
-  return std::string(text.substr(0, end)) + "…";
+  return std::string(text.substr(0, prefixWithin(text, width - 1).bytes)) + "…";
 }
 
 std::vector<std::string> wrapWords(std::string_view text, size_t width) {

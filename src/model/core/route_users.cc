@@ -2,6 +2,7 @@
 
 #include <vector>
 
+#include "base/byte_order_mark.h"
 #include "base/split.h"
 #include "model/core/route.h"
 
@@ -28,7 +29,7 @@ bool isUsableHash(std::string_view hash) {
 Result<RouteUsers> parseRouteUsers(std::string_view text) {
   if (text.size() > kLargestUserList)
     return fail(Code::kBadInput, "it has more than {} bytes", kLargestUserList);
-  if (text.starts_with("\xEF\xBB\xBF")) text.remove_prefix(3);
+  text = withoutByteOrderMark(text);
   RouteUsers users;
   int number = 0;
   for (std::string_view line : splitAt(text, "\n")) {

@@ -1,4 +1,5 @@
 #include "model/parse/dotenv.h"
+#include "base/byte_order_mark.h"
 
 #include <algorithm>
 #include <cctype>
@@ -228,7 +229,7 @@ Result<std::string> substituteVariables(std::string_view text, const Environment
 }
 
 std::string plainLines(std::string_view text) {
-  if (text.starts_with("\xef\xbb\xbf")) text.remove_prefix(3);
+  text = withoutByteOrderMark(text);
   std::string lines;
   for (size_t i = 0; i < text.size(); ++i)
     if (text.substr(i, 2) != "\r\n") lines += text[i];

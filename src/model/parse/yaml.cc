@@ -10,6 +10,7 @@
 #include <set>
 #include <sstream>
 
+#include "base/byte_order_mark.h"
 #include "model/core/node.h"
 #include "model/core/utf8.h"
 #include "model/parse/yaml_mistakes.h"
@@ -370,9 +371,7 @@ bool parseYaml(std::string_view bytes, const std::string& file, Node& root, Prob
                std::map<Location, std::string>* tags) {
   const size_t before = problems.size();
   root = Node({file, 1, 1}, Node::Scalar{});
-  constexpr std::string_view kByteOrderMark = "\xEF\xBB\xBF";
-  while (bytes.starts_with(kByteOrderMark)) bytes.remove_prefix(kByteOrderMark.size());
-  const std::string text = withoutBareReturns(bytes);
+  const std::string text = withoutBareReturns(withoutByteOrderMark(bytes));
   if (checkBytes(text, file, problems)) readDocuments(text, file, root, problems, tags);
   return problems.size() == before;
 }

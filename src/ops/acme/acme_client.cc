@@ -70,16 +70,6 @@ Json httpChallengeOf(const Json& authorization) {
 
 }  // namespace
 
-std::optional<WallTime> parseRetryAfter(const std::string& value, WallTime now) {
-  if (!value.empty() && value.size() < 10 &&
-      value.find_first_not_of("0123456789") == std::string::npos)
-    return now + std::chrono::seconds(std::stol(value));
-  tm parts{};
-  if (::strptime(value.c_str(), "%a, %d %b %Y %H:%M:%S GMT", &parts) == nullptr)
-    return std::nullopt;
-  return WallTime(std::chrono::seconds(::timegm(&parts)));
-}
-
 Result<http::Response> AcmeClient::exchange(const http::ClientRequest& request) {
   retry_after_.reset();
   if (const Result<Url> url = parseUrl(request.url); !url || !url->tls)
@@ -88,8 +78,7 @@ Result<http::Response> AcmeClient::exchange(const http::ClientRequest& request) 
   if (!sent && sent.error().code != Code::kCancelled) sent.error().code = Code::kUnreachable;
   CCTL_TRY(http::Response response, std::move(sent));
   nonce_ = http::findHeader(response.headers, "replay-nonce").value_or("");
-  retry_after_ = parseRetryAfter(http::findHeader(response.headers, "retry-after").value_or(""),
-                                 runtime_.wall());
+  retry_after_ = http::retryAfter(response.headers, runtime_.wall());
   return response;
 }
 

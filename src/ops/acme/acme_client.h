@@ -20,9 +20,6 @@
 
 namespace cctl::ops {
 
-// A value of the header Retry-After: seconds or a date. nullopt if it is neither.
-std::optional<WallTime> parseRetryAfter(const std::string& value, WallTime now);
-
 // An account that the operator has at the authority (RFC 8555, section 7.3.4).
 struct ExternalAccount {
   std::string key_id{};  // empty: there is none

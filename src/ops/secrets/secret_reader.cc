@@ -6,6 +6,7 @@
 #include <cstdlib>
 #include <filesystem>
 
+#include "base/byte_order_mark.h"
 #include "base/file.h"
 #include "base/subprocess.h"
 #include "model/core/secrets.h"
@@ -136,7 +137,7 @@ struct SourceReader {
 
 std::string_view invisiblePartOf(std::string_view value) {
   constexpr std::string_view kBlanks = " \t\r\n";
-  if (value.starts_with("\xef\xbb\xbf")) return "a byte order mark";
+  if (value.starts_with(kByteOrderMark)) return "a byte order mark";
   const size_t first = value.find_first_not_of(kBlanks);
   if (first == std::string_view::npos) return "only white space";
   const std::string_view visible = value.substr(first, value.find_last_not_of(kBlanks) + 1 - first);

@@ -75,13 +75,11 @@ AlertDelivery postWebhook(const WebhookTarget& target, const std::string& cluste
   if (!response) return {.sent = fail(response.error()), .count = post.count};
   if (response->status / 100 == 2) return {.count = post.count};
   const std::string reason = refusalReason(response->body, *webhook, secrets);
-  return {
-      .sent = fail(Code::kFailed, "the receiver answered with status {}{}", response->status,
-                   reason.empty() ? "" : ": " + reason),
-      .count = post.count,
-      .fault = faultOfStatus(response->status),
-      .retry_after = parseRetryAfter(
-          http::findHeader(response->headers, "retry-after").value_or(""), SystemClock().wall())};
+  return {.sent = fail(Code::kFailed, "the receiver answered with status {}{}", response->status,
+                       reason.empty() ? "" : ": " + reason),
+          .count = post.count,
+          .fault = faultOfStatus(response->status),
+          .retry_after = pauseAfter(response->headers, SystemClock().wall())};
 }
 
 // `count` is the number of alerts in the input.
@@ -170,13 +168,10 @@ WebhookKind targetKind(const LeaderAlert& rule, const SecretValues& secrets) {
   return renderWebhook(*target, secrets).value_or(Webhook()).kind();
 }
 
-Millis parseRetryAfter(const std::string& value, WallTime now) {
-  constexpr int64_t kMostSeconds = 3'600;
-  int64_t seconds = parseInteger(value).value_or(0);
-  if (std::tm date{}; ::strptime(value.c_str(), "%a, %d %b %Y %H:%M:%S GMT", &date) != nullptr)
-    seconds =
-        ::timegm(&date) - std::chrono::floor<std::chrono::seconds>(now.time_since_epoch()).count();
-  return std::chrono::seconds(std::clamp<int64_t>(seconds, 0, kMostSeconds));
+Millis pauseAfter(const http::Headers& refusal, WallTime now) {
+  constexpr Millis kLongestPause = std::chrono::hours(1);
+  const auto pause = http::retryAfter(refusal, now).value_or(now) - now;
+  return std::clamp(std::chrono::ceil<Millis>(pause), Millis(0), kLongestPause);
 }
 
 AlertDelivery deliverAlerts(const LeaderAlert& rule, const std::string& cluster,

@@ -1,6 +1,7 @@
 // Sends a message to a webhook, a program or sendmail.
 #pragma once
 
+#include "http/message.h"
 #include "model/render/webhooks.h"
 #include "ops/core/operation.h"
 #include "serve/alerts/alert.h"
@@ -30,8 +31,8 @@ struct AlertDelivery {
   Millis retry_after{0};  // as the target has asked
 };
 
-// The value of the header Retry-After, which is a number of seconds or a date. At most an hour.
-Millis parseRetryAfter(const std::string& value, WallTime now);
+// How long a target has asked to be left alone, with Retry-After. At most an hour.
+Millis pauseAfter(const http::Headers& refusal, WallTime now);
 
 // Sends one message, and blocks for at most 30 s. `secrets` has the values that a webhook needs.
 AlertDelivery deliverAlerts(const LeaderAlert& rule, const std::string& cluster,

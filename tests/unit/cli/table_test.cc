@@ -18,6 +18,13 @@ std::string fittedTo(size_t columns, const std::string& note = "") {
 
 }  // namespace
 
+TEST_CASE("table: a character takes as many columns as a terminal gives it") {
+  CHECK(widthOf("数独") == 4);
+  CHECK(widthOf("e\u0301 →") == 3);
+  CHECK(widthOf("a\xFF") == 2);
+  CHECK(shortened("数独数独", 6) == "数独…");
+}
+
 TEST_CASE("table: one that fits is unchanged") {
   CHECK(fittedTo(0) ==
         "INSTANCE         PORTS       PID   STATE  NOTE\n"

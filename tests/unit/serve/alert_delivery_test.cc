@@ -80,10 +80,11 @@ TEST_CASE_FIXTURE(OneTarget, "delivery: Retry-After is heeded, as seconds or as 
   refuseAll(Fault::kUnavailable, 120s);
   run(120s);
   CHECK(attempts == 1);
-  CHECK(parseRetryAfter("90", {}) == 90s);
-  CHECK(parseRetryAfter("Thu, 01 Jan 1970 00:02:00 GMT", WallTime(30s)) == 90s);
-  CHECK(parseRetryAfter("99999999999", {}) == 1h);
-  for (const char* wrong : {"", "-5", "soon"}) CHECK(parseRetryAfter(wrong, {}) == 0s);
+  CHECK(pauseAfter({{"retry-after", "90"}}, {}) == 90s);
+  CHECK(pauseAfter({{"retry-after", "Thu, 01 Jan 1970 00:02:00 GMT"}}, WallTime(30s)) == 90s);
+  CHECK(pauseAfter({{"retry-after", "99999999999"}}, {}) == 1h);
+  for (const char* wrong : {"", "-5", "soon"})
+    CHECK(pauseAfter({{"retry-after", wrong}}, {}) == 0s);
 }
 
 TEST_CASE_FIXTURE(OneTarget, "delivery: an alert that is refused for good blocks no other") {
