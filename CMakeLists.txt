@@ -1,5 +1,5 @@
 cmake_minimum_required(VERSION 3.25)
-project(clusterctl VERSION 0.11.0 LANGUAGES C CXX ASM)
+project(clusterctl VERSION 0.12.0 LANGUAGES C CXX ASM)
 
 set(CMAKE_CXX_STANDARD 20)
 set(CMAKE_CXX_STANDARD_REQUIRED ON)

@@ -3,7 +3,6 @@
 
 A source file has sections (`## Title`) and keys (`== PATH TYPE [NEED]`). Either is followed by a paragraph and by
 notes (`- text`, continued by indented lines). A key also has `example: YAML` and may have `default: text`.
-A key that installed masters of an older release reject has `since: VERSION`, which also covers the keys below it.
 A section may have a YAML listing, with `| ` before each line.
 
 In PATH, `NAME` is a user-chosen name, and `{a,b}` documents several keys at once. TYPE is one or more of these,
@@ -73,7 +72,6 @@ class Entry:
     text: str = ""
     default: str = ""
     example: str = ""
-    since: str = ""
     notes: list[str] = field(default_factory=list)
     listing: list[str] = field(default_factory=list)
 
@@ -101,8 +99,6 @@ def read_entries(kind: str) -> list[Entry]:
             entries.append(Entry(path, type_name, "".join(flags)))
         elif marker == "default:":
             entries[-1].default = rest
-        elif marker == "since:":
-            entries[-1].since = rest
         elif marker == "example:":
             entries[-1].example = rest
         elif marker == "|":
@@ -243,9 +239,6 @@ def generated_files() -> dict[Path, str]:
         text = schema_text(kind)
         files[TOP / f"inventory/schemas/{kind}.json"] = text
         files[SOURCES / f"{kind}.inc"] = f'// {GENERATED}\nR"json({text})json"\n'
-    files[SOURCES / "since.inc"] = f"// {GENERATED}\n" + "".join(
-        f'{{"{kind}", "{path}", "{entry.since}"}},\n'
-        for kind in TITLES for path, entry in keys_of(kind).items() if entry.since)
     return files
 
 

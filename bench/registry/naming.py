@@ -81,7 +81,7 @@ class Shim:
         while time.monotonic() < end:
             try:
                 self.client = Client(os.path.join(self.root, "run", "control.sock"))
-                self.client.ask("hello", protocol=1, client="bench")
+                self.client.ask("hello", protocol=2, client="bench")
                 return
             except (OSError, EOFError):
                 time.sleep(0.05)

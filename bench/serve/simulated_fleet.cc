@@ -224,7 +224,6 @@ Result<std::unique_ptr<ops::HostConnection>> SimulatedFleet::dial(
   connection->root = inventory->root;
   connection->published_address = target.fake.address;
   connection->hello.protocol = protocol::kProtocolVersion;
-  connection->hello.features = {protocol::kWatchFeature, protocol::kNamesPatchFeature};
   connection->shim = std::make_unique<ops::ShimClient>(
       std::make_unique<SimulatedStream>(*this, target), host.str());
   return connection;

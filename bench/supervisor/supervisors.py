@@ -219,7 +219,7 @@ class Ours(Supervisor):
 
     def connect(self):
         client = Client(os.path.join(self.root(), "run", "control.sock"), 60)
-        client.ask("hello", protocol=1, client="bench")
+        client.ask("hello", protocol=2, client="bench")
         return client
 
     def prepare(self):

@@ -44,7 +44,6 @@
 #include "ops/state/supervision.h"
 #include "protocol/backups.h"
 #include "protocol/diagnostics.h"
-#include "protocol/features.h"
 #include "protocol/ingress.h"
 #include "protocol/logs.h"
 #include "protocol/names.h"

@@ -7,9 +7,6 @@
 
 namespace cctl::protocol {
 
-constexpr char kBackupFeature[] = "backup";
-constexpr char kVerifyFeature[] = "backup.verify";
-
 // The part of a generation's spec that only the shim uses.
 struct BackupSpec {
   Repository repository{};

@@ -1,4 +1,4 @@
-// The requests of a shim with kBackupFeature (docs/internals/backups.md).
+// The requests about backups (docs/internals/backups.md).
 #pragma once
 
 #include "protocol/backup_state.h"
@@ -31,7 +31,7 @@ struct BackupProgress {
   uint64_t bytes = 0;
 };
 
-// Needs kVerifyFeature. Items are BackupProgress. It goes on if the client leaves.
+// Items are BackupProgress. It goes on if the client leaves.
 struct ProofRequest {
   InstanceRef instance;
   Caller caller;
@@ -56,7 +56,7 @@ struct SnapshotList {
   int epoch = 0;                // the highest in the repository
 };
 
-// Needs kVerifyFeature. Items are BackupProgress. kRefused unless the host has room for the
+// Items are BackupProgress. kRefused unless the host has room for the
 // snapshot. The instance keeps running, or need not exist.
 struct PrepareRestoreRequest {
   InstanceRef instance;
@@ -80,7 +80,7 @@ struct RestoreRequest {
   int epoch = 0;
   Caller caller{};
   std::string origin{};
-  std::optional<Repository> source{};  // needs kVerifyFeature; nullopt: the generation's
+  std::optional<Repository> source{};  // nullopt: the generation's
 };
 struct RestoreReply {
   std::vector<std::string> set_aside{};  // the new paths of the previous data
@@ -93,7 +93,7 @@ struct RevertRestoreRequest {
   Caller caller;
 };  // → Empty
 
-// Needs kPrimaryFeature. Loads a dump into a running primary, and goes on if the client leaves.
+// Loads a dump into a running primary, and goes on if the client leaves.
 // Items are BackupProgress. Any error means that no load has begun.
 struct LoadRequest {
   InstanceRef instance;
@@ -111,7 +111,7 @@ struct LoadReply {
   bool is_undone = false;
   bool is_untouched = false;  // the failed `load` has said so
 };
-// Needs kPrimaryFeature. The member has the same data as one with this lineage.
+// The member has the same data as one with this lineage.
 struct LineageRequest {
   InstanceRef instance;
   BackupLineage lineage{};

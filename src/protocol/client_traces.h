@@ -10,8 +10,6 @@
 
 namespace cctl::protocol {
 
-constexpr char kClientTracesFeature[] = "client-traces";
-
 struct WatchersRequest {
   std::string service;
 };

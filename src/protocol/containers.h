@@ -10,9 +10,6 @@
 
 namespace cctl::protocol {
 
-// Listed in HelloReply::features by a shim that serves this and GenerationSpec::container.
-constexpr char kImageFeature[] = "image";
-
 // Starts a container that needs no image and exits at once.
 struct ContainerTrialRequest {
   bool private_network = false;
@@ -27,7 +24,6 @@ struct ContainerTrialReply {
 };
 
 // Listed by a shim that serves NatRequest, and knows ContainerSettings::outbound.
-constexpr char kNatFeature[] = "network: nat";
 
 inline bool wantsNat(const ContainerSettings& settings) {
   return !settings.host_network &&

@@ -9,7 +9,7 @@ namespace cctl::protocol {
 
 CCTL_DESCRIBE(DataReadRequest) {
   v("instance", m.instance), v("caller", m.caller), v.maybe("live", m.live);
-  v.maybe("compressed", m.compressed), v.maybe("knows_guests", m.knows_guests);
+  v.maybe("compressed", m.compressed);
 }
 CCTL_DESCRIBE(DataWriteRequest) {
   v("instance", m.instance), v("caller", m.caller), v.maybe("imports", m.imports);
@@ -46,7 +46,7 @@ CCTL_DESCRIBE(DataInfo) {
   v.maybe("absent", m.storage.absent), v.maybe("filled", m.storage.filled);
   v.maybe("left", m.storage.left), v.maybe("displaced", m.storage.displaced);
   v.maybe("displaced_by", m.storage.displaced_by), v.maybe("shifted", m.storage.shifted);
-  v.maybe("layer_databases", m.layer_databases), v.maybe("in_layer", m.storage.in_layer);
+  v.maybe("layer_databases", m.layer_databases);
   v.maybe("has_sqlite", m.has_sqlite), v.maybe("lasting_files", m.lasting_files);
 }
 CCTL_DESCRIBE(DataAcceptRequest) { v("instance", m.instance), v("caller", m.caller); }

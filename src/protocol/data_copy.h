@@ -19,15 +19,6 @@
 
 namespace cctl::protocol {
 
-// Listed in HelloReply::features by a shim that serves these requests.
-constexpr char kDataCopyFeature[] = "data-copy";
-// For DataListRequest, the optional fields of these requests, and `in_handover`.
-constexpr char kHandoverFeature[] = "handover";
-// For `compressed` in these requests.
-constexpr char kCompressedCopyFeature[] = "compressed-copy";
-// For `volume` and `use` in these requests, and for DiskRoomRequest.
-constexpr char kStorageFeature[] = "storage";
-
 // Starts the tag of the copy that a move leaves; see DataCopyRef.
 constexpr char kMovedCopyTag[] = "moved-";
 
@@ -35,9 +26,8 @@ constexpr char kMovedCopyTag[] = "moved-";
 struct DataReadRequest {
   InstanceRef instance;
   Caller caller;
-  bool live = false;          // the instance may run, and its files may change
-  bool compressed = false;    // each frame by itself, so a relay must not split or join them
-  bool knows_guests = false;  // the client takes them along if it moves the data
+  bool live = false;        // the instance may run, and its files may change
+  bool compressed = false;  // each frame by itself, so a relay must not split or join them
 };
 // Unpacks the archive into a staging directory, syncs it and reads it back; reply DataSummary.
 // The instance need not be known on this host.
@@ -93,8 +83,6 @@ struct StorageVerdict {
   std::string displaced{};            // a place with files,
   std::string displaced_by{};         // and the empty one that the container would get instead
   std::optional<ShiftedPlace> shifted{};
-  // By an empty volume: where the host sees the files that a running container has at its path.
-  std::map<std::string, std::string> in_layer{};
 };
 
 // Allowed while the instance runs.

@@ -15,14 +15,12 @@ namespace cctl::protocol {
 // ---- cores -----------------------------------------------------------------------------------
 
 // The shim collects crash reports, and sends the last lines of a crash to a watch that takes them.
-constexpr char kCrashReportsFeature[] = "crash-reports";
 // The name that a JVM gives its crash report.
 inline std::string jvmReportName(int pid) { return "hs_err_pid" + std::to_string(pid) + ".log"; }
 
 // Items Core, newest first; reply Empty.
 struct CoresRequest {
-  std::string service;   // empty: all
-  bool reports = false;  // also list crash reports; needs kCrashReportsFeature
+  std::string service;  // empty: all
 };
 struct Core {
   std::string service;

@@ -8,8 +8,6 @@
 
 namespace cctl::protocol {
 
-constexpr char kEndpointProbeFeature[] = "probe-endpoint";
-
 enum class EndpointCheck { kTcp, kHttp, kGrpc };
 
 struct EndpointProbeRequest {

@@ -119,7 +119,6 @@ struct GenerationSpec {
   // change; JSON, secrets in it. Empty: not known.
   std::string facts;
 
-  // Older shims ignore the fields below: see requiredFeatures() in features.h.
   std::optional<JobSchedule> schedule{};
   std::optional<TimedCommand> pre_start{};  // before each start of the process
   std::optional<TimedCommand> check{};      // validates each rendering before it is used

@@ -54,16 +54,4 @@ IngressListener listenerAfter(const IngressPutRequest& request, IngressListener 
   return stored;
 }
 
-int formatOfRoute(const IngressRoute& route) {
-  if (isAddressHost(route.host)) return 4;
-  if (isWildcardHost(route.host) || !route.options.master.empty()) return 3;
-  return route.options != RouteOptions() ? 2 : 1;
-}
-
-int formatOfTable(const IngressTable& table) {
-  int format = table.proxy_protocol || !table.health_path.empty() ? 2 : 1;
-  for (const IngressRoute& route : table.routes) format = std::max(format, formatOfRoute(route));
-  return format;
-}
-
 }  // namespace cctl::protocol

@@ -10,8 +10,6 @@
 
 namespace cctl::protocol {
 
-constexpr char kIngressFeature[] = "ingress";
-
 // Keys, certificates, users and pages are stored secrets of this name, which is no service, so that
 // nothing prunes them. Each has the one value kPemValue, and is stored under the digest of that.
 constexpr char kIngressSecrets[] = "clusterctl-certificates";
@@ -52,11 +50,7 @@ struct IngressTable {
 };
 std::string digestOfTable(const IngressTable& table);
 
-// Format 2 has settings that version 0.3.0 must not ignore. Format 3 has wildcard hosts, and the
-// route to the masters. Format 4 has IP addresses as hosts.
-constexpr int kNewestTableFormat = 4;
-int formatOfRoute(const IngressRoute& route);
-int formatOfTable(const IngressTable& table);
+constexpr int kIngressTableFormat = 4;
 
 constexpr char kHttp2On[] = "on";
 constexpr char kHttp2Off[] = "off";    // except for the host names of h2c routes
@@ -65,8 +59,7 @@ constexpr char kHttp2Auto[] = "auto";  // off if the host's HAProxy hides cut an
 // The only name in the default certificate.
 constexpr char kDefaultCertificateName[] = "default.invalid";
 
-// How a proxy accepts connections. It is apart from the table, so that a client from before 0.7.0
-// does not undo it.
+// How a proxy accepts connections.
 struct IngressListener {
   std::string http2 = kHttp2On;
   std::string default_certificate{};  // with its key; in a put, empty keeps the host's own

@@ -233,7 +233,7 @@ struct InstanceStatus {
   std::optional<JobStatus> job{};
   bool stateful = false;
   bool has_data = false;            // the data directory is not empty
-  std::string stopped_by{};         // the caller whose request holds it stopped; see stoppedBy()
+  std::string stopped_by{};         // the caller whose request holds it stopped
   std::vector<std::string> runs{};  // the IDs of hooks and one-off commands in progress
   std::optional<CrashSeries> crashes{};
   bool awaits_data = false;                // its data directory is absent, as `note` says

@@ -9,8 +9,6 @@
 
 namespace cctl::protocol {
 
-constexpr char kLayerFilesFeature[] = "layer-files";
-
 struct LayerFilesRequest {
   InstanceRef instance;
   InstanceRef owner;                           // of the data directory that will have the volumes

@@ -45,13 +45,6 @@ struct LinkStatus {
   bool operator==(const LinkStatus&) const = default;
 };
 
-// Listed in HelloReply::features by a shim that serves these requests and GenerationSpec::links.
-constexpr char kConnectFeature[] = "connect";
-constexpr char kLocalLinkFeature[] = "connect to a local port";
-constexpr char kChosenPortFeature[] = "connect.local_port";
-constexpr char kStoppedLinkFeature[] = "connect.wait_if_stopped";
-constexpr char kPrimaryFeature[] = "primary";
-
 // Gives each link its loopback port: the chosen one, the one that it already has on this host, or
 // else a free one of the pool. It is held for a minute. A link forwards once a generation or a run
 // has it.

@@ -9,8 +9,6 @@
 
 namespace cctl::protocol {
 
-constexpr char kListenersFeature[] = "listeners";
-
 struct ListenersRequest {
   std::string service;
   int index = 0;

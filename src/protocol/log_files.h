@@ -9,8 +9,6 @@
 
 namespace cctl::protocol {
 
-constexpr char kLogFilesFeature[] = "log-files";
-
 // An item. It follows the data frames, if any, with whole lines of this file.
 struct LogFilePart {
   std::string file{};  // relative to the log directory; empty: `problem` is about no single file

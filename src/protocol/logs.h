@@ -19,8 +19,6 @@ struct LogPosition {
   bool operator==(const LogPosition&) const = default;
 };
 // Data frames: lines "TIME STREAM TEXT\n" (STREAM is O or E). Reply Empty, for `follow` when the
-// instance is forgotten or the request cancelled.
-constexpr char kLogSearchFeature[] = "log-search";
 constexpr int kMostContextLines = 100;
 struct LogsRequest {
   InstanceRef instance;
@@ -30,12 +28,11 @@ struct LogsRequest {
   bool positions = false;
   // Go on from there: `lines` does not count.
   std::optional<LogPosition> from;
-  // These need kLogSearchFeature. `lines` then counts the lines that match.
+  // With one of these, `lines` counts the lines that match.
   std::optional<WallTime> since{};
   std::optional<WallTime> until{};
   std::string grep{};   // a fixed string
   bool masked = false;  // hides the instance's secrets, also from `grep`
-  // These need kRecordsFeature.
   int context = 0;      // lines before and after each match of `grep`; `lines` counts them too
   bool former = false;  // also if the host no longer has the instance
 

@@ -107,6 +107,7 @@ CCTL_FIELDS(HelloReply) {
   v.maybe("commit_time", m.commit_time), v.maybe("boot_hook_problem", m.boot_hook_problem);
   v.maybe("logout_risk", m.logout_risk);
   v.maybe("features", m.features), v.maybe("watched", m.watched);
+  v.maybe("chose_ipv4", m.chose_ipv4);
 }
 CCTL_FIELDS(ReleaseFile) {
   v("path", m.path), v.maybe("sha256", m.sha256), v.maybe("size", m.size);
@@ -338,7 +339,7 @@ CCTL_FIELDS(Event) {
 CCTL_FIELDS(EventsRequest) {
   v.maybe("after", m.after), v.maybe("since", m.since), v.maybe("follow", m.follow);
 }
-CCTL_FIELDS(CoresRequest) { v.maybe("service", m.service), v.maybe("reports", m.reports); }
+CCTL_FIELDS(CoresRequest) { v.maybe("service", m.service); }
 CCTL_FIELDS(Core) {
   v("service", m.service), v("index", m.index), v("name", m.name), v("size", m.size), v("at", m.at);
   v.maybe("pid", m.pid), v.maybe("version", m.version), v.maybe("release_digest", m.release_digest);

@@ -18,10 +18,8 @@
 
 namespace cctl::protocol {
 
-// Raised by one whenever an old peer could misread a new one. A shim serves this and the one
-// before.
+// A client and a shim are of one release, so nothing is negotiated.
 constexpr int kProtocolVersion = 2;
-constexpr int kOldestProtocol = 1;
 
 // Who orders, why, and the fencing token of the lock held (0: none). A shim refuses an order whose
 // token is lower than the highest it has seen for the service.

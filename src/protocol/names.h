@@ -10,7 +10,6 @@
 namespace cctl::protocol {
 
 // The shim binds the agent's socket to loopback, and its naming socket has `local` and `primary`.
-constexpr char kConsulFeature[] = "consul";
 
 struct NamedService {
   std::string service;

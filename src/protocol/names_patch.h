@@ -12,9 +12,6 @@
 
 namespace cctl::protocol {
 
-// Listed in HelloReply::features by a shim that serves NamesPatchRequest.
-constexpr char kNamesPatchFeature[] = "names-patch";
-
 struct PatchedService {
   std::string service;
   uint64_t revision = 0;

@@ -8,8 +8,6 @@
 
 namespace cctl::protocol {
 
-constexpr char kRecheckFeature[] = "recheck";
-
 struct RecheckRequest {
   InstanceRef instance;
   int generation = 0;

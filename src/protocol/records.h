@@ -10,10 +10,6 @@
 
 namespace cctl::protocol {
 
-// Listed in HelloReply::features by a shim that serves these requests, and LogsRequest's `context`
-// and `former`.
-constexpr char kRecordsFeature[] = "records";
-
 // ---- series ----
 
 constexpr Millis kSeriesStep = std::chrono::minutes(5);

@@ -13,13 +13,6 @@
 
 namespace cctl::protocol {
 
-// Listed in HelloReply::features by a shim that serves these requests.
-constexpr char kRunFeature[] = "run";
-
-constexpr char kRunInputFeature[] = "run-input";
-constexpr char kRunInsideFeature[] = "run-inside";
-constexpr char kJobRunFeature[] = "job-run";
-
 constexpr char kRunStdout = 'O';
 constexpr char kRunStderr = 'E';
 

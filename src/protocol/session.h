@@ -16,7 +16,7 @@ struct HelloRequest {
   std::string client;  // version of clusterctl
 };
 struct HelloReply {
-  int protocol = 0;  // the newest that both sides speak
+  int protocol = 0;
   std::string version;
   std::string digest;             // SHA-256 of the shim's executable
   int64_t commit_time = 0;        // of the shim's source, in seconds since the epoch; 0: unknown
@@ -39,8 +39,9 @@ struct HelloReply {
   std::string user;  // the login that the shim runs as
   WallTime now{};
   std::vector<unsigned> operators{};    // the other uids that may control the shim
-  std::vector<std::string> features{};  // see features.h; empty for version 0.1.0
-  bool watched = false;                 // a master has a watch open on this shim
+  std::vector<std::string> features{};  // only for an old client; see shim/control/old_clients.h
+  bool chose_ipv4 = false;  // SSH reached the new host by IPv6, and it took its IPv4 address
+  bool watched = false;     // a master has a watch open on this shim
 };
 
 struct ShutdownRequest {

@@ -8,9 +8,6 @@
 
 namespace cctl::protocol {
 
-// Listed in HelloReply::features by a shim that serves these requests.
-constexpr char kSecretsFeature[] = "stored-secrets";
-
 // Stores the values that belong to one spec, replacing any earlier ones, and makes them the
 // service's newest. `prune` removes them with the spec.
 struct SecretsPutRequest {

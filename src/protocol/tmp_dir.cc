@@ -43,10 +43,4 @@ bool usesTmpDir(const GenerationSpec& spec) {
              spec.pre_start, spec.check, spec.reload, spec.backup);
 }
 
-bool usesTmpDir(const ReconfigureRequest& request) {
-  return TmpDirSearch(request.instance, request.generation)
-      .inAny(request.argv, request.env, request.config, request.pre_start, request.check,
-             request.reload, request.backup);
-}
-
 }  // namespace cctl::protocol

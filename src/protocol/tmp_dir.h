@@ -6,9 +6,6 @@
 
 namespace cctl::protocol {
 
-constexpr char kTmpDirFeature[] = "tmp_dir";
-
 bool usesTmpDir(const GenerationSpec& spec);
-bool usesTmpDir(const ReconfigureRequest& request);
 
 }  // namespace cctl::protocol

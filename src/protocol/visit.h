@@ -8,7 +8,6 @@
 
 namespace cctl::protocol {
 
-constexpr char kVisitFeature[] = "visit";
 constexpr Millis kLongestVisit{10'000};  // for all pages of a request
 
 struct VisitRequest {

@@ -46,10 +46,7 @@ CCTL_DESCRIBE(LeaderAnswer) {
   v.maybe("involved", m.involved), v.maybe("copy", m.copy), v.maybe("sizes", m.sizes);
 }
 CCTL_DESCRIBE(AnswerRequest) { v("id", m.id), v("answer", m.answer); }
-CCTL_DESCRIBE(WatchRequest) {
-  v.maybe("takes_questions", m.takes_questions), v.maybe("gives_turns", m.gives_turns);
-  v.maybe("takes_lines", m.takes_lines);
-}
+CCTL_DESCRIBE(WatchRequest) {}
 CCTL_DESCRIBE(WatchItem) {
   v("boot_id", m.boot_id), v("seq", m.seq), v.maybe("complete", m.complete);
   v("instances", m.instances), v.maybe("removed", m.removed), v.maybe("names", m.names);

@@ -13,9 +13,6 @@
 
 namespace cctl::protocol {
 
-// Listed in HelloReply::features by a shim that serves these requests.
-constexpr char kWatchFeature[] = "watch";
-
 struct PingRequest {};  // → Empty
 
 struct GenerationRef {
@@ -95,11 +92,7 @@ struct AnswerRequest {  // → Empty
 };
 
 // Streams WatchItem until it is cancelled. The first item is complete; later ones have changes.
-struct WatchRequest {
-  bool takes_questions = false;
-  bool gives_turns = false;  // as leader, it withdraws instances whose restart is due
-  bool takes_lines = false;  // events with an alert keep their output lines
-};
+struct WatchRequest {};
 struct WatchItem {
   std::string boot_id;
   uint64_t seq = 0;  // counts the items of this stream, from 1

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Records the stored data and the interface of a released build in tests/compat/VERSION. Needs root.
+"""Records the stored data of a released build in tests/compat/VERSION, or its interface in surface.json. Needs root.
 
 Run it again only to cover more of that build, never to make a failing test pass.
 """
@@ -14,14 +14,13 @@ import surface
 from compat_cluster import HERE, RELEASES, CompatCluster, is_at_least
 
 
-def record_surface(binary, release):
+def record_surface(binary):
     with CompatCluster(binary) as cluster:
-        steps = surface.Session(cluster, release).run()
+        steps = surface.Session(cluster).run()
     recorded = {"commands": surface.command_line(binary), "short_options": surface.short_options(binary),
-                "manifest_keys": surface.manifest_keys(binary), "steps": steps}
-    if release != "0.1.0":
-        recorded["schema_keys"] = surface.schema_keys(binary)
-    (HERE / release / "surface.json").write_text(json.dumps(recorded, indent=1) + "\n")
+                "manifest_keys": surface.manifest_keys(binary), "schema_keys": surface.schema_keys(binary),
+                "steps": steps}
+    (HERE / "surface.json").write_text(json.dumps(recorded, indent=1) + "\n")
 
 
 def main():
@@ -35,7 +34,7 @@ def main():
         parser.error(f"{binary} is no released clusterctl; `./dev compat` builds those in build/compat")
     (HERE / release).mkdir(exist_ok=True)
     if options.part == "surface":
-        record_surface(binary, release)
+        record_surface(binary)
     else:
         with CompatCluster(binary, containers=is_at_least(release, "0.4.0")) as cluster:
             (stored_data if options.part == "data" else etcd_data).record(cluster, release)

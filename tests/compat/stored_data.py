@@ -1,8 +1,8 @@
 """Creates and unpacks data.tar.gz: the files of a cluster, and the answers of the build that wrote them.
 
     operator/   inventory, release store with signatures, and a saved plan
-    host1..3/   the root of each host, without the shim's executables and sockets, and without the masters'
-                executable and private keys
+    host1..3/   the root of each host, without the shim's executables and sockets, the executables of
+                masters and agents, and private keys
     answers.json
 """
 
@@ -202,6 +202,27 @@ health: {ready: {http: "main:/"}, start_timeout: 60s}
 upgrade: {min_serving: 2, observe: 0s, drain: 0s}
 """
 
+# Its processes share the files of one release.
+FORUM = """\
+service: forum
+place: {hosts: [host1]}
+user: auto
+run: [bin/idle]
+upgrade: {observe: 0s}
+processes: {site: {}, jobs: {}}
+"""
+# No version starts on a host that has the file /etc/broken.
+PRICES = """\
+service: prices
+place: {hosts: [host1, host2]}
+run: [/bin/sh, -c, "test ! -e /etc/broken && exec {{release_dir}}/bin/server"]
+ports: {main: auto}
+health: {ready: {http: "main:/"}, start_timeout: 60s}
+upgrade: {observe: 0s, drain: 0s}
+"""
+# Nothing listens on the webhook's port, so the alerts stay in the outbox.
+ALERTS_OF_LEADER = "alerts: [{on: [problem], webhook: 'http://127.0.0.1:9/'}, "
+
 # The first run writes enough to rotate and compress its log.
 WORKER_PROGRAM = """\
 #!/bin/sh
@@ -360,6 +381,29 @@ def populate_as_of_0_10(c):
     assert sorted(masters["keys"]) == sorted(masters["ecdsa_keys"]) == ["host1", "host2", "host3"]
 
 
+def populate_as_of_0_11(c):
+    """The Consul agent, an application with shared files, and a rollback that has passed host2."""
+    settings = (c.path / "inventory/cluster.yaml").read_text()
+    c.write("cluster.yaml", settings.replace("alerts: [", ALERTS_OF_LEADER) + "consul: {hosts: host1}\n")
+    c.run("deploy", "clusterctl-consul")
+    c.manifest("forum", FORUM)
+    c.release("forum", "1", {"bin/idle": IDLE})
+    c.run("deploy", "forum", "1")
+    c.manifest("prices", PRICES)
+    for version in "12":
+        c.release("prices", version)
+        c.run("deploy", "prices", version)
+    c.bed.exec(2, "touch", "/etc/broken")
+    c.run("signal", "KILL", "prices/1")
+    wait_for(lambda: c.instances("prices")["prices/1"]["restarts"] > 1, what="the crashes")
+    c.run("rollback", "prices", check=2)
+
+
+def await_open_alert(c):
+    wait_for(lambda: "prices" in c.run("-o", "json", "registry", "show", "alerts", check=None).stdout,
+             seconds=300, what="the alert")
+
+
 def withdraw_an_instance(c):
     """Needs installed masters. The frozen process fails its repeated check."""
     c.run("signal", "STOP", "quotes/0")
@@ -430,6 +474,8 @@ def populate(c, release):
         populate_as_of_0_8(c)
     if is_at_least(release, "0.9.0"):
         populate_as_of_0_9(c)
+    if is_at_least(release, "0.11.0"):
+        populate_as_of_0_11(c)
     if release != "0.1.0":
         populate_as_of_0_2(c)
     if is_at_least(release, "0.8.0"):
@@ -439,6 +485,8 @@ def populate(c, release):
         populate_as_of_0_10(c)
     if is_at_least(release, "0.9.0"):
         withdraw_an_instance(c)
+    if is_at_least(release, "0.11.0"):
+        await_open_alert(c)
     if is_at_least(release, "0.3.0"):  # or they would recover the killed deploy while the answers are collected
         for master in c.instances("clusterctl-master").values():
             c.bed.exec(int(master["host"].removeprefix("host")), "kill", "-STOP", str(master["pid"]))

@@ -10,7 +10,7 @@ import socket
 import subprocess
 import tempfile
 
-from compat_cluster import IDLE, RECORDED, SERVER, is_at_least, wait_for
+from compat_cluster import IDLE, RECORDED, SERVER, wait_for
 from serve_harness import Master
 
 # Completion offers only long options. With a missing inventory, these exit 65 unless an option is unknown (64).
@@ -160,9 +160,8 @@ def changed_values(recorded, current, path=""):
 class Session:
     """Runs every command on a cluster. `steps` maps each step to its exit code and the types of its JSON keys."""
 
-    def __init__(self, cluster, release=None):
+    def __init__(self, cluster):
         self.c = cluster
-        self.release = release  # None: the current build
         self.steps = {}
 
     def run(self):
@@ -170,12 +169,9 @@ class Session:
         self.deploy()
         self.inspect()
         self.change()
-        if self.release != "0.1.0":
-            self.serve()
-        if self.release not in ("0.1.0", "0.2.0"):
-            self.applications()
-        if self.release is None or is_at_least(self.release, "0.10.0"):
-            self.on_call()
+        self.serve()
+        self.applications()
+        self.on_call()
         self.contend()
         self.lose_hosts()
         self.remove()
@@ -253,7 +249,7 @@ class Session:
         self.step("play steps.yaml -e version=2", "release prune web --keep 1 --dry-run", "retire web")
 
     def serve(self):
-        """What 0.2.0 added: commands, HTTP routes and metrics."""
+        """The commands of masters, HTTP routes and metrics."""
         self.step("token add ci --role read", "token list", "token revoke ci", "failover pause", "failover resume",
                   "alerts silence 1h --host host3", "alerts unsilence --host host3", "run client -- /bin/true",
                   "release push web 2", "release rm web half --dry-run", "serve --install --dry-run")
@@ -270,7 +266,7 @@ class Session:
             master.stop()
 
     def applications(self):
-        """What 0.3.0 added: applications, canaries, data and deploy tokens."""
+        """Applications, canaries, data and deploy tokens."""
         self.c.idle_service("shop", "{hosts: [host1]}", "processes: {site: {}, db: {stateful: true}}\n")
         self.c.release("shop", "2", {"bin/idle": IDLE})
         self.step("apply shop --set shop=1", "deploy shop 2 --canary-only", "status shop", "rollback shop",
@@ -279,7 +275,7 @@ class Session:
         (self.c.path / "inventory/services/shop.yaml").unlink()
 
     def on_call(self):
-        """What 0.10.0 added: `scale`, the drain of an instance, and `min_serving`."""
+        """`scale`, the drain of an instance, and `min_serving`."""
         self.c.idle_service("pool", "{group: all, count: 2}", "upgrade: {min_serving: 1, observe: 0s, drain: 0s}\n")
         self.step("deploy pool 1", "scale pool 3", "scale pool 1", "scale pool --reset", "drain pool/0",
                   "drain pool/1", "undrain pool/0", "rollback pool --interrupt", "retire pool")

@@ -17,8 +17,6 @@ Result<int> switchFailover(Context& context, bool pause, const std::string& dura
   if (!duration.empty() && length <= Millis(0))
     return fail(Code::kUsage, "DURATION: \"{}\" is not a duration such as 30m or 2h", duration);
   CCTL_TRY(ops::Operation * operation, context.operation());
-  if (!duration.empty())
-    CCTL_CHECK(ops::checkMastersKnow(*operation, {{"failover pause", "duration", "0.3.0"}}));
   CCTL_TRY(const ops::Supervision before, ops::readSupervision(operation->registers));
   if (context.globals().dry_run) {
     context.printDryRun(pause ? "pause failover" + (duration.empty() ? "" : " for " + duration)

@@ -94,12 +94,7 @@ Result<int> runTokenAdd(Context& context, const TokenOptions& options) {
                             now,
                             operation->identity.text(),
                             limits};
-  if (token.isLimited())
-    CCTL_CHECK(ops::checkMastersKnow(
-        *operation,
-        {{"token " + token.name, limits.services.empty() ? "expiry" : "role", "0.3.0"}}));
   if (limits.settings) {
-    CCTL_CHECK(ops::checkMastersKnow(*operation, {{"token " + token.name, "--settings", "0.8.0"}}));
     for (const std::string& name : limits.services)
       if (const auto takes = ops::checkTakesSettings(*inventory, ServiceName(name)); !takes)
         context.progress().warning(name, takes.error().message);

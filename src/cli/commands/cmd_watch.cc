@@ -109,27 +109,15 @@ struct LogReader {
   LogMerger& merger;
   size_t index;  // in `merger`
   protocol::LogsRequest selection{};
-  std::optional<OutputMask> mask{};  // for a shim that cannot mask
 
   // What a master reads goes to the API's clients, so it is masked.
-  Result<void> select(const Since& since, const Since& until, const LogsOptions& options) {
-    const std::string& grep = options.grep;
-    if (grep.empty() && !until.time && !context.inMaster()) return {};
-    CCTL_TRY(const ops::HostConnection* host, operation.fleet.await(placed.host));
+  void select(const Since& since, const Since& until, const LogsOptions& options) {
+    selection.masked = context.inMaster();
+    if (options.grep.empty() && !until.time) return;
     selection.context = options.context;
-    if (options.context > 0) CCTL_CHECK(ops::checkFeatures(*host, {protocol::kRecordsFeature}));
-    const Result<void> is_able = ops::checkFeatures(*host, {protocol::kLogSearchFeature});
-    selection.masked = context.inMaster() && is_able;
-    if (!grep.empty() || until.time) {
-      selection.grep = grep;
-      if (since.time) selection.since = cutoff(since);
-      if (until.time) selection.until = cutoff(until);
-      return is_able;
-    }
-    if (is_able) return {};
-    CCTL_TRY(const protocol::GenerationSpec spec, ops::generationOn(operation, placed, 0));
-    mask.emplace(spec.secrets);
-    return {};
+    selection.grep = options.grep;
+    if (since.time) selection.since = cutoff(since);
+    if (until.time) selection.until = cutoff(until);
   }
 
   Result<void> stream(int count, bool follow, const OnLogLine& on_line) const {
@@ -137,10 +125,7 @@ struct LogReader {
     request.instance = operation.ref(placed.instance);
     request.lines = count;
     request.follow = follow;
-    LogSplitter splitter([&](LogLine line) {
-      if (mask) line.text = mask->apply(line.text);
-      on_line(std::move(line));
-    });
+    LogSplitter splitter(on_line);
     auto done = ops::streamLogs(operation.fleet, placed.host, std::move(request),
                                 [&](std::string_view bytes) {
                                   splitter.add(bytes);
@@ -262,10 +247,10 @@ Result<int> runLogs(Context& context, const LogsOptions& options) {
       placed.size(), fan_out, [&](size_t i) -> Result<protocol::Empty> {
         LogReader log{context, *operation, placed[i], merger, i};
         log.selection.former = is_former(i);
-        const Result<void> done = log.select(since, until, options).and_then([&] {
-          return options.follow && !is_former(i) ? followLines(log, since, limit)
-                                                 : readExistingLines(log, since, limit);
-        });
+        log.select(since, until, options);
+        const Result<void> done = options.follow && !is_former(i)
+                                      ? followLines(log, since, limit)
+                                      : readExistingLines(log, since, limit);
         merger.caughtUp(i);
         return done.map([] { return protocol::Empty{}; });
       });

@@ -14,7 +14,6 @@
 #include "ops/core/probe.h"
 #include "ops/core/render.h"
 #include "ops/queries/inspect.h"
-#include "protocol/features.h"
 #include "transport/fan_out.h"
 
 namespace cctl::cli {
@@ -73,8 +72,6 @@ Result<std::vector<Result<protocol::Empty>>> printLogFiles(
       placed.size(), fan_out, [&](size_t i) -> Result<protocol::Empty> {
         const Placed& one = placed[i];
         const bool is_former = i >= sources.current.size();
-        CCTL_TRY(const ops::HostConnection* host, operation->fleet.await(one.host));
-        CCTL_CHECK(ops::checkFeatures(*host, {protocol::kLogFilesFeature}));
         protocol::LogFilesRequest own = request;
         own.instance = operation->ref(one.instance);
         own.follow = request.follow && !is_former;
@@ -114,14 +111,12 @@ std::string namesOfLogFiles(ops::Operation& operation, const Placement& instance
   // The names are only advice, and the caller reports the hosts that do not answer.
   (void)ssh::forEachHost<protocol::Empty>(
       instances.size(), fan_out, [&](size_t i) -> Result<protocol::Empty> {
-        CCTL_TRY(const ops::HostConnection* host, operation.fleet.await(instances[i].host));
-        if (protocol::hasFeature(host->hello, protocol::kLogFilesFeature))
-          CCTL_CHECK(ops::streamLogFiles(operation.fleet, instances[i].host,
-                                         {.instance = operation.ref(instances[i].instance)},
-                                         [&](const protocol::LogFilePart& part, std::string_view) {
-                                           const std::lock_guard lock(mutex);
-                                           names.insert(printableLine(part.file));
-                                         }));
+        CCTL_CHECK(ops::streamLogFiles(operation.fleet, instances[i].host,
+                                       {.instance = operation.ref(instances[i].instance)},
+                                       [&](const protocol::LogFilePart& part, std::string_view) {
+                                         const std::lock_guard lock(mutex);
+                                         names.insert(printableLine(part.file));
+                                       }));
         return protocol::Empty{};
       });
   std::vector<std::string> shown(names.begin(), names.end());

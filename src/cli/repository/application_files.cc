@@ -88,8 +88,7 @@ void addBackingFiles(const ApplicationDraft& draft, const std::string& dir, cons
 }
 
 // Each file is a manifest with the name of its service.
-Result<VersionedUses> checkJoinedFiles(const Inventory& inventory,
-                                       const std::vector<InitFile>& files) {
+Result<void> checkJoinedFiles(const Inventory& inventory, const std::vector<InitFile>& files) {
   for (const InitFile& file : files)
     if (const std::string name = std::filesystem::path(file.path).stem();
         inventory.hasService(ServiceName(name)) ||
@@ -100,10 +99,7 @@ Result<VersionedUses> checkJoinedFiles(const Inventory& inventory,
   const auto loaded =
       loadInventoryOrError(DiskWithFiles(inventory.directory, files), inventory.directory);
   if (!loaded) return fail(loaded.error().context(kInvalidInventory));
-  VersionedUses uses;
-  for (const auto& [service, manifest] : loaded->services)
-    if (!inventory.hasService(service)) appendTo(uses, versionedUsesOf(*loaded, manifest));
-  return uses;
+  return {};
 }
 
 Result<HostName> hostToJoin(const Inventory& inventory, const std::optional<InitHost>& given) {
@@ -178,7 +174,7 @@ Result<ApplicationFiles> filesToJoin(const Inventory& inventory, const std::stri
   ApplicationFiles made{.files = {{fmt::format("services/{}.yaml", options.name),
                                    manifestOfDraft(draft, place.str(), context)}}};
   addBackingFiles(draft, "services", place.str(), inventory.backups.has_value(), made);
-  CCTL_TRY(made.uses, checkJoinedFiles(inventory, made.files));
+  CCTL_CHECK(checkJoinedFiles(inventory, made.files));
   if (cctl::exists(dir + "/inventory/cluster.yaml") && !liesIn(inventory.directory, dir))
     made.notes.push_back(fmt::format(
         "Commands without -i still use {}/inventory. If nothing was deployed from it, copy your "
@@ -201,7 +197,7 @@ Result<ApplicationFiles> filesToExtend(const Inventory& inventory, const Applica
                 name, hosts.size());
   ApplicationFiles made;
   addBackingFiles(draft, "services", hosts.begin()->str(), inventory.backups.has_value(), made);
-  CCTL_TRY(made.uses, checkJoinedFiles(inventory, made.files));
+  CCTL_CHECK(checkJoinedFiles(inventory, made.files));
   made.notes.push_back(fmt::format("The manifest of {} is unchanged. Merge these keys into it:\n{}",
                                    name, fmt::join(settingLinesOf(draft), "\n")));
   return made;

@@ -5,8 +5,8 @@
 #include <vector>
 
 #include "cli/repository/application_draft.h"
+#include "model/config/inventory.h"
 #include "model/parse/init_files.h"
-#include "model/reference/key_versions.h"
 
 namespace cctl::cli {
 
@@ -21,7 +21,6 @@ struct InitHost {
 struct ApplicationFiles {
   std::vector<InitFile> files{};
   std::vector<std::string> notes{};
-  VersionedUses uses{};  // of manifests that join an inventory
 };
 
 // For these, `dir` is the application's directory, and the result is a valid inventory.

@@ -10,7 +10,6 @@
 #include "cli/format/report.h"
 #include "cli/repository/application_files.h"
 #include "cli/repository/application_rules.h"
-#include "cli/repository/older_masters.h"
 #include "cli/repository/secrets_file.h"
 #include "cli/repository/work_tree.h"
 #include "model/core/address_host.h"
@@ -162,11 +161,8 @@ Result<int> initApplication(Context& context, const InitOptions& options, const 
     return writeInitFiles(context, options.dir, made.files, text,
                           nextStepsText(draft, options.cdLine(), "deploy"), secrets);
   const std::string next_steps = nextStepsText(draft, "", "deploy " + application.name);
-  CCTL_TRY(const int code,
-           writeInitFiles(context, joined->directory, made.files, context.advice().in(text),
-                          context.advice().in(next_steps), secrets));
-  warnOfOlderMasters(context, *joined, made.uses);
-  return code;
+  return writeInitFiles(context, joined->directory, made.files, context.advice().in(text),
+                        context.advice().in(next_steps), secrets);
 }
 
 Result<int> runInit(Context& context, const InitOptions& options) {

@@ -219,20 +219,6 @@ std::vector<std::string> cronDoubts(std::string_view text) {
   return doubts;
 }
 
-bool isCronNewerThan020(std::string_view text) {
-  if (!cronDoubts(text).empty()) return true;
-  std::vector<std::string_view> words = splitAt(text, " \t");
-  std::erase(words, "");
-  if (words.size() == 1) return words.front() != text;
-  for (size_t i = 1; i <= std::min(words.size(), kCronFields.size()); ++i)
-    for (const std::string_view range : splitAt(words[words.size() - i], ","))
-      if (const size_t slash = range.find('/');
-          slash != std::string_view::npos &&
-          cronNumber(range.substr(slash + 1)) > kCronFields.at(kCronFields.size() - i).high)
-        return true;
-  return false;
-}
-
 Result<void> checkTimeZoneName(std::string_view name) {
   const auto is_allowed = [](char c) {
     return std::isalnum(static_cast<unsigned char>(c)) != 0 || c == '/' || c == '_' || c == '-' ||

@@ -34,8 +34,6 @@ inline constexpr std::string_view kAtDeploy = "@deploy";
 [[nodiscard]] Result<CronSchedule> parseCron(std::string_view text);
 // What a valid expression says, but probably does not mean, such as February 30.
 std::vector<std::string> cronDoubts(std::string_view text);
-// Whether release 0.2.0 rejects this valid expression.
-bool isCronNewerThan020(std::string_view text);
 
 // Checks the form of an IANA name such as "Europe/Berlin". Only the host knows whether it exists.
 [[nodiscard]] Result<void> checkTimeZoneName(std::string_view name);

@@ -42,7 +42,7 @@ struct StartStep {  // new generations: allocate ports, render, start, await rea
   std::vector<Placed> items;
   bool in_handover = false;  // until a CommitMoveStep, their shims start nothing by themselves
   bool is_repair = false;    // the instances are down, so several start on a host at once
-  bool publishes = false;    // each as soon as it is ready, in place of the PublishStep that follows
+  bool publishes = false;  // each as soon as it is ready, in place of the PublishStep that follows
 };
 // The new ones must stay ready and not restart for so long; 0: look once. Undo: nothing
 struct ObserveStep {
@@ -105,7 +105,7 @@ struct RestoreDataStep {
 // instance is undone any more
 struct CommitMoveStep {
   std::vector<Move> items;
-  bool source_is_stopped = true;  // and must have stayed so
+  bool source_is_stopped = true;
 };
 // Record the operator's request. No earlier step of these instances is undone after that, and an
 // interrupt waits for the end of the wave
@@ -276,7 +276,7 @@ struct PlanInput {
   Batching batching{};
   // If set, more instances of an unchanged service start within these bounds, and not in batches.
   std::optional<StartBounds> scale_out{};
-  bool only_adds = false;  // `placement` has only further instances of a spec that is deployed
+  bool only_adds = false;    // `placement` has only further instances of a spec that is deployed
   bool is_recovery = false;  // instances that are down go first, and together
 };
 

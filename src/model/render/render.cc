@@ -14,7 +14,6 @@
 #include "model/render/links.h"
 #include "model/render/secret_uses.h"
 #include "model/render/template_tags.h"
-#include "model/render/tmp_dir_use.h"
 
 namespace cctl {
 namespace {
@@ -478,10 +477,6 @@ static bool usesName(const Manifest& manifest, const std::map<std::string, Templ
 
 bool usesPeers(const Manifest& manifest, const std::map<std::string, Template>& templates) {
   return usesName(manifest, templates, "peers");
-}
-
-bool namesTmpDir(const Manifest& manifest, const std::map<std::string, Template>& templates) {
-  return usesName(manifest, templates, "tmp_dir");
 }
 
 std::vector<SectionVariable> sectionVariables(const RenderInput& input, VariableScope which) {

@@ -190,11 +190,6 @@ bool isSectionOnLink(const Tag& tag) {
          (tag.name == "connect" || tag.name.starts_with("connect."));
 }
 
-bool usesFilter(std::string_view text, TagFilter filter) {
-  Problems syntax;
-  return std::ranges::count(scanTags(text, {}, syntax), filter, &Tag::filter) > 0;
-}
-
 std::vector<Tag> scanTags(std::string_view text, const Location& where, Problems& problems) {
   return TagScanner(text, where, problems).scan();
 }

@@ -30,8 +30,6 @@ struct Tag {
 // `problems`; the tags are then of no use.
 std::vector<Tag> scanTags(std::string_view text, const Location& where, Problems& problems);
 
-bool usesFilter(std::string_view text, TagFilter filter);
-
 // Whether it opens a section on `connect`, on a link or on a link's value. Such a section is false
 // for a service that lacks the link.
 bool isSectionOnLink(const Tag& tag);

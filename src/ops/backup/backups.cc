@@ -8,7 +8,6 @@
 #include "ops/data/data_copy.h"
 #include "ops/plan/ownership.h"
 #include "ops/serving_checks/replica_set.h"
-#include "protocol/features.h"
 
 namespace cctl::ops {
 namespace {
@@ -21,7 +20,6 @@ Result<Reply> callWithProgress(Operation& operation, const Placed& where, const 
   if (host->bare || host->asleep)  // only in a dry run
     return fail(Code::kRefused, "no shim runs on {0}; 'clusterctl bootstrap {0}' starts one",
                 where.host);
-  CCTL_CHECK(checkFeatures(*host, {protocol::kBackupFeature}));
   protocol::BackupProgress reported;
   WallTime reported_at{};
   const auto on_item = [&](const protocol::Frame& frame, ShimClient::Upload&) -> Result<void> {
@@ -55,8 +53,7 @@ Result<bool> wouldStartWithoutData(Operation& operation, const Planned& planned,
   if (snapshot.current(where.host, id.index) != nullptr || planned.intent.handovers.contains(id))
     return false;
   CCTL_TRY(const HostConnection* host, operation.fleet.await(where.host));
-  if (host->bare || host->asleep || !protocol::hasFeature(host->hello, protocol::kBackupFeature))
-    return false;  // only in a dry run
+  if (host->bare || host->asleep) return false;  // only in a dry run
   CCTL_TRY(const protocol::DataInfo found, inspectData(operation, where.host, {operation.ref(id)}));
   if (!found.storage.filled.empty()) return found.is_unknown && found.storage.absent.empty();
   if (snapshot.desired.spec_digest.empty() || !isPlacedOn(snapshot.desired, id.index, where.host))
@@ -142,15 +139,11 @@ Result<protocol::LoadReply> loadOnHost(Operation& operation, const Placed& where
 
 Result<protocol::ProofReply> proveOnHost(Operation& operation, const Placed& where,
                                          const protocol::ProofRequest& request) {
-  CCTL_TRY(const HostConnection* host, operation.fleet.await(where.host));
-  CCTL_CHECK(checkFeatures(*host, {protocol::kVerifyFeature}));
   return callWithProgress<protocol::ProofReply>(operation, where, request);
 }
 
 Result<void> prepareRestoreOnHost(Operation& operation, const Placed& where,
                                   const protocol::PrepareRestoreRequest& request) {
-  CCTL_TRY(const HostConnection* host, operation.fleet.await(where.host));
-  if (!protocol::hasFeature(host->hello, protocol::kVerifyFeature)) return {};
   const auto reply = callWithProgress<protocol::PrepareRestoreReply>(operation, where, request);
   if (reply) return {};
   return fail(

@@ -20,7 +20,7 @@ namespace cctl::ops {
 // These report their progress and their warnings, and add the cluster's origin to the request.
 [[nodiscard]] Result<protocol::ProofReply> proveOnHost(Operation& operation, const Placed& where,
                                                        const protocol::ProofRequest& request);
-// Has the host prepare a restore. A shim of version 0.5.0 lacks that request, and is skipped.
+// Has the host prepare a restore.
 [[nodiscard]] Result<void> prepareRestoreOnHost(Operation& operation, const Placed& where,
                                                 const protocol::PrepareRestoreRequest& request);
 [[nodiscard]] Result<protocol::BackupReply> backUpOnHost(Operation& operation, const Placed& where,

@@ -5,7 +5,6 @@
 #include "model/config/master_service.h"
 #include "model/config/rollback_spec.h"
 #include "model/core/node_set.h"
-#include "model/reference/key_versions.h"
 #include "model/render/links.h"
 #include "model/render/shadowed.h"
 #include "ops/advice/remedies.h"
@@ -50,16 +49,6 @@ void nothingIsShadowed(Check& c) {
   if (c.wanted.from_checkout)
     for (const Problem& one : findShadowedSettings(c.inventory(), c.manifest()))
       c.warn("", one.text());
-}
-
-// A rollout of the masters themselves replaces them.
-void mastersUnderstand(Check& c) {
-  if (c.wanted.service.str() == kMasterService) return;
-  const std::string& masters = c.cluster.desired.at(ServiceName(kMasterService)).version;
-  if (masters.empty()) return;
-  c.require(checkMastersAccept(masters, versionedUsesOf(c.inventory(), c.manifest())));
-  if (c.wanted.from_checkout)
-    c.require(checkMastersAccept(masters, versionedUsesOfCluster(c.inventory())));
 }
 
 void networkIsChosen(Check& c) {
@@ -149,21 +138,6 @@ void shimsCanBecomeUser(Check& c) {
       fmt::format("{} is to run as {}, and the shim of {} runs as {}, which cannot become another "
                   "user: bootstrap with `become: sudo`, log in as {}, or remove `user`",
                   c.wanted.service, user, foldNodeSet(unable), login, user));
-}
-
-// A preview may see a shim that the command would install or upgrade first.
-void shimsHaveFeatures(Check& c) {
-  if (c.seen.preview) return;
-  std::vector<std::string> required = featuresOf(c.inventory(), c.manifest());
-  if (c.wanted.hasHooks() || c.manifest().check) required.emplace_back(protocol::kRunFeature);
-  if (c.inventory().isIngress(c.wanted.service)) required.emplace_back(protocol::kIngressFeature);
-  if (c.inventory().isConsulAgent(c.wanted.service))
-    required.emplace_back(protocol::kConsulFeature);
-  for (const HostConnection* host : c.seen.placement->targets)
-    c.require(checkFeatures(*host, required));
-  if (c.intent().stateful && !c.intent().handovers.empty())
-    for (const HostConnection* host : c.seen.placement->hosts)
-      c.require(checkFeatures(*host, {protocol::kHandoverFeature}));
 }
 
 void hostsAreSetUp(Check& c) {
@@ -400,8 +374,6 @@ constexpr CheckRow kChecks[] = {
     {Known::kPlacement,  Applies::kToSpec,  Severity::kInvalid,  fixedPortsFit},
     {Known::kPlacement,  Applies::kToSpec,  Severity::kInvalid,  canaryKeepsPlacement},
     {Known::kPlacement,  Applies::kToSpec,  Severity::kInvalid,  shimsCanBecomeUser},
-    {Known::kPlacement,  Applies::kToWork,  Severity::kRefusal,  mastersUnderstand},
-    {Known::kPlacement,  Applies::kToWork,  Severity::kRefusal,  shimsHaveFeatures},
     {Known::kPlan,       Applies::kAlways,  Severity::kRefusal,  dependenciesAreDeployed},
     {Known::kReadiness,  Applies::kToSpec,  Severity::kRefusal,  [](Check& c) { c.require(c.seen.readiness->digest_agrees); }},
     {Known::kReadiness,  Applies::kToSpec,  Severity::kRefusal,  [](Check& c) { c.require(c.seen.readiness->hosts_fit); }},

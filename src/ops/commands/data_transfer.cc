@@ -211,7 +211,7 @@ Result<void> transferLocked(Operation& operation, const DataRequest& request, Di
       if (!outcome.skipped.empty()) return ChangeEnd();
     }
     CCTL_TRY(const DataChange data, lockGuests(operation, {where}, action, request.lock_wait));
-    CCTL_TRY(const auto host, copyConnection(operation, where.host));
+    CCTL_TRY(const auto host, operation.fleet.connectAgain(where.host, operation.cancel));
     const Pause pause = [&](const std::function<Result<void>()>& paused) -> Result<void> {
       const auto change_owner = [&]() -> Result<void> {
         CCTL_CHECK(whilePaused(operation, lease, where, paused, outcome));
@@ -289,9 +289,8 @@ Result<DataOutcome> exportData(Operation& operation, const DataRequest& request)
   const protocol::InstanceRef ref = operation.ref(request.id);
   const auto transfer = [&](const Effects& effects, HostConnection& host, const Pause& pause) {
     return pause([&] {
-      return readArchive(operation, host,
-                         {.instance = ref, .caller = effects.caller(), .knows_guests = true},
-                         request.fd, outcome);
+      return readArchive(operation, host, {.instance = ref, .caller = effects.caller()}, request.fd,
+                         outcome);
     });
   };
   if (!request.live) {
@@ -305,7 +304,7 @@ Result<DataOutcome> exportData(Operation& operation, const DataRequest& request)
                            "after the other while they change");
   CCTL_CHECK(checkExport(operation, where));
   if (request.dry_run) return outcome;
-  CCTL_TRY(const auto host, copyConnection(operation, where.host));
+  CCTL_TRY(const auto host, operation.fleet.connectAgain(where.host, operation.cancel));
   CCTL_CHECK(readArchive(operation, *host, {ref, operation.caller(0), true}, request.fd, outcome));
   return outcome;
 }
@@ -318,8 +317,6 @@ Result<DataOutcome> importData(Operation& operation, const DataRequest& request)
   DataOutcome outcome;
   const auto transfer = [&](const Effects& effects, HostConnection& host,
                             const Pause& pause) -> Result<void> {
-    if (!request.volume.empty() || request.if_new)
-      CCTL_CHECK(checkFeatures(host, {protocol::kStorageFeature}));
     CCTL_TRY(const protocol::DataInfo found,
              inspectData(operation, host.name,
                          {.instance = operation.ref(request.id), .volume = request.volume}));

@@ -21,7 +21,6 @@
 #include "ops/masters/master_release.h"
 #include "ops/masters/sign_off_guard.h"
 #include "ops/state/supervision.h"
-#include "protocol/features.h"
 #include "protocol/stored_secrets.h"
 #include "transport/login_advice.h"
 #include "transport/shell_quote.h"
@@ -53,7 +52,6 @@ Result<void> checkAllSucceeded(const Connections& hosts, const std::vector<Resul
 Result<void> removeMasterFiles(Operation& operation, const Connections& hosts) {
   pruneMasterFiles(operation, hosts, "");
   const auto remove = [&](HostConnection* host) -> Result<void> {
-    if (!protocol::hasFeature(host->hello, protocol::kSecretsFeature)) return {};
     const std::string directory = paths::masterDir(host->root);
     CCTL_TRY(const release::ProbedHost probed,
              askFacts(*host, {"path:" + directory}, operation.cancel));
@@ -214,20 +212,6 @@ Result<MasterRoutes> routesToKeep(Operation& operation, const MasterRecord& reco
   return MasterRoutes();
 }
 
-// Warns if the installed masters are newer than this build. It does not refuse, because going back
-// may be meant.
-Result<void> warnOfNewerMasters(Operation& operation, const Version& own) {
-  CCTL_TRY(const Desired installed, readDesired(operation.registers, ServiceName(kMasterService)));
-  if (areMastersNewer(installed.version, own.str()))
-    operation.events.warning(
-        "",
-        fmt::format("this replaces newer masters ({}) with {}, which rejects the keys and tokens "
-                    "of later releases; to keep or restore them, run this command with a newer "
-                    "clusterctl",
-                    installed.version, own));
-  return {};
-}
-
 // The digest of the bundle's certificate. It is part of the masters' spec, so that a renewal
 // restarts them.
 std::string certificateDigest(const Bundle& bundle) {
@@ -260,7 +244,6 @@ Result<MastersOutcome> installMasters(Operation& operation, const MastersRequest
   CCTL_TRY(Spec spec, masterSpec(inventory.serve, outcome.masters, outcome.version, as_root,
                                  certificateDigest(without_routes)));
   CCTL_TRY(const MasterRecord before, readMasterRecord(operation.registers));
-  CCTL_CHECK(warnOfNewerMasters(operation, outcome.version));
   CCTL_TRY(MasterRoutes routes, routesToKeep(operation, before, all.skipped));
   std::erase_if(routes, [&](const auto& one) {
     return operation.inventory().findHost(one.first) == nullptr;

@@ -50,7 +50,6 @@ Result<std::vector<std::string>> outputSince(Operation& operation, const Placed&
 
 Result<JobRunOutcome> runJobNow(Operation& operation, const Placed& where) {
   CCTL_TRY(HostConnection * host, operation.fleet.await(where.host));
-  CCTL_CHECK(checkFeatures(*host, {protocol::kJobRunFeature}));
   operation.events.phase(fmt::format("running {} on {}", where.instance, where.host));
   CCTL_TRY(const auto begun,
            host->shim->call<protocol::JobRunReply>(

@@ -75,8 +75,6 @@ Result<FoundSource> findRestoreSource(Operation& operation, const RunSetting& se
   for (const auto& [secret, value] : setting.context->secrets)
     if (snapshot.secret_marks.contains(secret)) found.preparation.secrets[secret] = value;
   if (request.from) {
-    CCTL_TRY(const HostConnection* host, operation.fleet.await(target.host));
-    CCTL_CHECK(checkFeatures(*host, {protocol::kVerifyFeature}));
     if (snapshot.is_dump)
       CCTL_CHECK(checkLoadSparesSource(operation, setting, target, *request.from));
     found.source.repository = repository;

@@ -184,9 +184,7 @@ Result<RunCommandOutcome> runCommand(Operation& operation, const RunCommandReque
   operation.command = mask.apply(operation.command);  // the history and the journal keep it
 
   CCTL_TRY(HostConnection * host, operation.fleet.await(where.host));
-  if (request.inside) {
-    CCTL_CHECK(checkFeatures(*host, {protocol::kRunInsideFeature}));
-  } else {
+  if (!request.inside) {
     CCTL_CHECK(recordRelease(operation.registers, request.service, release));
     const std::string no_spec;
     CCTL_CHECK(stageRelease(operation, {release, manifest, no_spec}, {host}));

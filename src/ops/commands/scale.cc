@@ -5,7 +5,6 @@
 #include "base/append.h"
 #include "model/config/master_service.h"
 #include "model/place/rules.h"
-#include "model/reference/key_versions.h"
 #include "ops/advice/remedies.h"
 #include "ops/change/finish.h"
 #include "ops/core/contacts.h"
@@ -81,11 +80,8 @@ Result<Resizing> resolveResizing(Operation& operation, const ScaleRequest& reque
                 "apply {0}'",
                 service, outcome.count, why);
   std::optional<Scale> scale;
-  if (outcome.count != outcome.base) {
+  if (outcome.count != outcome.base)
     scale = {outcome.count, outcome.base, operation.identity.text()};
-    CCTL_TRY(const Desired masters, readDesired(operation.registers, ServiceName(kMasterService)));
-    CCTL_CHECK(checkMastersAccept(masters.version, {{service.str(), kScaleAction, "0.10.0"}}));
-  }
   return Resizing{std::move(desired), std::move(deployed), std::move(scale), std::move(outcome)};
 }
 

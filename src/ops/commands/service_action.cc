@@ -4,7 +4,6 @@
 
 #include "model/config/master_service.h"
 #include "model/core/node_set.h"
-#include "model/reference/key_versions.h"
 #include "ops/core/probe.h"
 #include "ops/data/data_presence.h"
 #include "ops/engine/dependants.h"
@@ -22,7 +21,6 @@
 #include "ops/serving/serving.h"
 #include "ops/serving_checks/peers.h"
 #include "ops/serving_checks/view_checks.h"
-#include "protocol/features.h"
 
 namespace cctl::ops {
 namespace {
@@ -44,23 +42,12 @@ void reportOrder(const Operation& operation, const Planned& restart) {
         foldNames(first), first.size() == 1 ? "it is" : "they are"));
 }
 
-// An older master would put the instance back into the configs of its clients.
-Result<void> checkDrain(Operation& operation, const Planned& drain, Patience patience) {
-  const auto& [intent, snapshot, plan] = drain;
-  CCTL_CHECK(checkMayDrain(snapshot, intent.manifest(), intent.instances, plan.before->serving,
-                           intent.allows_degraded));
-  if (patience == Patience::kWaits)  // a dry run upgrades no shim
-    for (const HostConnection* host : connectedOf(operation.fleet, hostsOf(intent.reachable())))
-      CCTL_CHECK(checkFeatures(*host, {protocol::kDrainFeature}));
-  CCTL_TRY(const Desired masters, readDesired(operation.registers, ServiceName(kMasterService)));
-  return checkMastersAccept(masters.version,
-                            {{intent.service().str(), "drained instance", "0.10.0"}});
-}
-
 Result<Planned> planAction(Operation& operation, Operation& observer, const Intent& intent,
                            Patience patience) {
   CCTL_TRY(Planned planned, planIntent(observer, intent));
-  if (intent.action == Action::kDrain) CCTL_CHECK(checkDrain(operation, planned, patience));
+  if (intent.action == Action::kDrain)
+    CCTL_CHECK(checkMayDrain(planned.snapshot, intent.manifest(), intent.instances,
+                             planned.plan.before->serving, intent.allows_degraded));
   if (intent.action != Action::kRestart) return planned;
   reportOrder(operation, planned);
   CCTL_CHECK(checkViewsFor(operation, planned));

@@ -4,7 +4,6 @@
 #include <nlohmann/json.hpp>
 
 #include "model/render/links.h"
-#include "protocol/features.h"
 #include "protocol/generation_spec.h"
 #include "protocol/links.h"
 
@@ -55,9 +54,8 @@ LinkList withKnownPorts(LinkList links, const LinkList& known, const PortRange& 
 
 Result<LinkList> withReservedPorts(LinkList links, const HostConnection& host,
                                    const PortRange& pool) {
-  // A sample or a dry run has no shim to ask, and gets made-up ports. So does an older shim, which
-  // is refused before it is sent the rendering.
-  if (host.bare || !protocol::hasFeature(host.hello, protocol::kConnectFeature)) {
+  // A sample or a dry run has no shim to ask, and gets made-up ports.
+  if (host.bare) {
     for (size_t i = 0; i < links.size(); ++i)
       if (!links[i].hasChosenPort())
         links[i].local_port = pool.last - static_cast<int>(i % pool.size());

@@ -3,12 +3,7 @@
 #include <algorithm>
 
 namespace cctl::ops {
-namespace {
-
-// Before a start the files of its release are hashed, on a slow disk perhaps.
-constexpr Millis kFileCheck{60'000};
-
-}  // namespace
+namespace {}  // namespace
 
 Result<HostReport> probeHostStatus(HostConnection& host, const std::string& service,
                                    const CancelToken* cancel) {
@@ -38,25 +33,6 @@ Result<protocol::GenerationSpec> generationOn(Operation& operation, const Placed
     return known->generations.at({where, generation});
   const protocol::GenerationRequest request{operation.ref(where.instance), generation};
   return askHost<protocol::GenerationSpec>(operation.fleet, where.host, request);
-}
-
-Result<Deadline> deadlineFor(HostConnection& host, const protocol::InstanceRef& ref,
-                             int generation) {
-  std::vector<int> generations = {generation};
-  if (generation == 0) {
-    CCTL_TRY(const HostReport report, probeHostStatus(host, ref.service, nullptr));
-    for (const protocol::InstanceStatus& one : report.instances)
-      if (one.index == ref.index) generations.push_back(one.generation);
-  }
-  Millis longest{0};
-  for (const int one : generations) {
-    const auto spec = host.shim->call<protocol::GenerationSpec>(
-        protocol::GenerationRequest{ref, one}, Deadline::in(kRequestTimeout));
-    if (!spec && spec.error().code == Code::kUnreachable) return fail(spec.error());
-    // What ran before is stopped first, and what does not become ready is stopped again.
-    if (spec) longest = std::max(longest, spec->start_timeout + 2 * spec->stop_grace);
-  }
-  return Deadline::in(longest + kFileCheck + kRequestTimeout);
 }
 
 std::map<HostName, Result<HostReport>> probeHosts(HostPool& fleet,

@@ -75,11 +75,6 @@ Statuses statusesOf(Operation& operation, const std::vector<HostConnection*>& ho
 std::vector<protocol::InstanceStatus> ofService(const std::vector<protocol::InstanceStatus>& all,
                                                 const ServiceName& service);
 
-// Until when an order to start or stop this generation (0: all that there are) is to be answered:
-// the time-outs of what runs there are known to its shim, and may differ from today's manifest.
-[[nodiscard]] Result<Deadline> deadlineFor(HostConnection& host, const protocol::InstanceRef& ref,
-                                           int generation);
-
 // Generation 0 is the current one.
 [[nodiscard]] Result<protocol::GenerationSpec> generationOn(Operation& operation,
                                                             const Placed& where, int generation);

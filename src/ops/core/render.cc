@@ -12,11 +12,9 @@
 #include "model/render/links.h"
 #include "model/render/repository.h"
 #include "model/render/secret_uses.h"
-#include "model/render/tmp_dir_use.h"
 #include "ops/core/difference.h"
 #include "ops/core/links.h"
 #include "protocol/containers.h"
-#include "protocol/features.h"
 #include "protocol/frame.h"
 #include "protocol/links.h"
 #include "protocol/tmp_dir.h"
@@ -294,48 +292,10 @@ Result<OneOffRendering> renderOneOff(const HostConnection& host, GenerationReque
                              : found != known.end() ? found->second
                                                     : spare--;
   }
-  if (!host.bare && !input.manifest->links.empty())
-    CCTL_CHECK(checkFeatures(host, {protocol::kConnectFeature}));
-  if (!host.bare && input.manifest->container)
-    CCTL_CHECK(checkFeatures(host, {protocol::kImageFeature}));
-  if (!host.bare && input.manifest->isGuest())
-    CCTL_CHECK(checkFeatures(host, {protocol::kGuestFeature}));
   // The shim replaces the generation's paths with the run's own.
   CCTL_TRY(OneOffRendering rendering, renderWithHooks(host, input, hooks));
   rendering.spec.backup.reset();
-  if (!host.bare && protocol::usesTmpDir(rendering.spec))
-    CCTL_CHECK(checkFeatures(host, {protocol::kTmpDirFeature}));
-  if (!host.bare && std::ranges::any_of(rendering.spec.links, &protocol::Link::hasChosenPort))
-    CCTL_CHECK(checkFeatures(host, {protocol::kChosenPortFeature}));
-  if (!host.bare && std::ranges::any_of(rendering.spec.links, &protocol::Link::follows_primary))
-    CCTL_CHECK(checkFeatures(host, {protocol::kPrimaryFeature}));
   return rendering;
-}
-
-// It uses the encoders of a real generation, with stand-ins for what only a rendering gives.
-std::vector<std::string> featuresOf(const Inventory& inventory, const Manifest& manifest) {
-  Rendered unrendered;
-  if (manifest.workdir) unrendered.workdir = manifest.workdir->text;
-  protocol::GenerationSpec spec;
-  encodeManifest(inventory, manifest, spec);
-  encodeCommands(manifest, unrendered, spec);
-  if (manifest.backup) spec.backup = encodeBackupSettings(*manifest.backup, unrendered);
-  spec.private_files = !neededSecrets(inventory, manifest).empty();
-  for (const ServiceLink& link : manifest.links)
-    spec.links.push_back(encodeLink(inventory, manifest, link, {}));
-  std::vector<std::string> features = protocol::requiredFeatures(spec);
-  if (namesTmpDir(manifest, inventory.templates)) features.emplace_back(protocol::kTmpDirFeature);
-  return features;
-}
-
-Result<void> checkFeatures(const HostConnection& host, std::vector<std::string> required) {
-  const std::vector<std::string> missing =
-      protocol::missingFeatures(host.hello, std::move(required));
-  if (missing.empty()) return {};
-  return fail(Code::kRefused,
-              "{0}: its shim ({1}) does not support `{2}`; upgrade it with 'clusterctl bootstrap "
-              "--limit {0}'",
-              host.name, host.hello.version, fmt::join(missing, "`, `"));
 }
 
 Result<protocol::GenerationSpec> renderToday(const HostConnection& host,

@@ -78,12 +78,6 @@ struct OneOffRendering {
 [[nodiscard]] Result<OneOffRendering> renderOneOff(const HostConnection& host,
                                                    GenerationRequestInput input, DeployHooks hooks);
 
-// The features (protocol/features.h) that a shim needs in order to run this service.
-std::vector<std::string> featuresOf(const Inventory& inventory, const Manifest& manifest);
-// kRefused if the host's shim lacks one of them.
-[[nodiscard]] Result<void> checkFeatures(const HostConnection& host,
-                                         std::vector<std::string> required);
-
 // What would be rendered now with the number and ports of what runs.
 [[nodiscard]] Result<protocol::GenerationSpec> renderToday(const HostConnection& host,
                                                            GenerationRequestInput input,

@@ -1,7 +1,6 @@
 #include "ops/core/snapshot.h"
 
 #include <algorithm>
-#include "protocol/features.h"
 
 namespace cctl::ops {
 
@@ -120,7 +119,7 @@ ObservedInstance observedFrom(const HostName& host, const protocol::InstanceStat
 }
 
 std::optional<Held> heldBy(const protocol::InstanceStatus& status) {
-  std::string by = protocol::stoppedBy(status);
+  std::string by = status.stopped_by;
   if (by.empty()) return std::nullopt;
   return Held{std::move(by), status.since};
 }

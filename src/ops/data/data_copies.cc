@@ -12,7 +12,6 @@ namespace {
 
 Result<std::vector<DataCopy>> copiesOn(Operation& operation, const HostConnection& host,
                                        const std::string& service) {
-  CCTL_CHECK(checkFeatures(host, {protocol::kHandoverFeature}));
   CCTL_TRY(const auto list, host.shim->call<protocol::DataList>(protocol::DataListRequest{service},
                                                                 Deadline::in(kRequestTimeout)));
   std::vector<DataCopy> copies;

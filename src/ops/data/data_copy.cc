@@ -2,7 +2,6 @@
 
 #include "base/text.h"
 #include "ops/core/render.h"
-#include "protocol/features.h"
 
 namespace cctl::ops {
 namespace {
@@ -17,8 +16,7 @@ Result<protocol::DataSummary> relayData(const Effects& effects, const InstanceId
   CCTL_TRY(auto summary, source.shim->call<protocol::DataSummary>(
                              protocol::DataReadRequest{.instance = operation.ref(id),
                                                        .caller = effects.caller(),
-                                                       .compressed = compressed,
-                                                       .knows_guests = true},
+                                                       .compressed = compressed},
                              Deadline::in(kCopySilence), operation.cancel, on_frame, kCopySilence));
   CCTL_CHECK(upload.end());
   return summary;
@@ -26,17 +24,10 @@ Result<protocol::DataSummary> relayData(const Effects& effects, const InstanceId
 
 }  // namespace
 
-Result<std::unique_ptr<HostConnection>> copyConnection(Operation& operation, const HostName& name) {
-  CCTL_TRY(auto host, operation.fleet.connectAgain(name, operation.cancel));
-  CCTL_CHECK(checkFeatures(*host, {protocol::kHandoverFeature}));
-  return host;
-}
-
 Result<protocol::DataInfo> inspectData(Operation& operation, const HostName& name,
                                        const protocol::DataInfoRequest& request) {
   CCTL_TRY(const HostConnection* host, operation.fleet.await(name));
-  if (host->bare || !protocol::hasFeature(host->hello, protocol::kDataCopyFeature))
-    return protocol::DataInfo();
+  if (host->bare) return protocol::DataInfo();
   return host->shim->call<protocol::DataInfo>(request, Deadline::in(kCopySilence), operation.cancel,
                                               {}, kCopySilence);
 }
@@ -55,15 +46,13 @@ Result<std::string> installData(const Effects& effects, HostConnection& host, co
 Result<void> copyData(const Effects& effects, const Move& move, const std::string& user) {
   Operation& operation = effects.operation();
   const protocol::InstanceRef ref = operation.ref(move.id);
-  CCTL_TRY(const auto source, copyConnection(operation, move.from));
-  CCTL_TRY(const auto target, copyConnection(operation, move.to));
+  CCTL_TRY(const auto source, operation.fleet.connectAgain(move.from, operation.cancel));
+  CCTL_TRY(const auto target, operation.fleet.connectAgain(move.to, operation.cancel));
   operation.events.step(move.id.text(),
                         fmt::format("copying its data from {} to {}", move.from, move.to));
 
   // An installed master is near the hosts, where compression would be slower than the network.
-  const bool compressed = operation.inventory().bundle.empty() &&
-                          protocol::hasFeature(source->hello, protocol::kCompressedCopyFeature) &&
-                          protocol::hasFeature(target->hello, protocol::kCompressedCopyFeature);
+  const bool compressed = operation.inventory().bundle.empty();
   std::optional<Result<protocol::DataSummary>> sent;
   const auto on_item = [&](const protocol::Frame&, ShimClient::Upload& upload) -> Result<void> {
     if (sent) return {};  // a heartbeat

@@ -10,11 +10,6 @@ namespace cctl::ops {
 // How long a copy may be silent. A shim sends a heartbeat every 10 s.
 constexpr Millis kCopySilence{120'000};
 
-// Opens a separate connection for a copy. A slow disk pauses a whole connection, and must not delay
-// the renewal of the lock.
-[[nodiscard]] Result<std::unique_ptr<HostConnection>> copyConnection(Operation& operation,
-                                                                     const HostName& name);
-
 // Asks a host about an instance's data. In a dry run, a host without a suitable shim counts as
 // having none.
 [[nodiscard]] Result<protocol::DataInfo> inspectData(Operation& operation, const HostName& name,

@@ -11,7 +11,6 @@
 #include "ops/data/layer_databases.h"
 #include "ops/data/storage_warnings.h"
 #include "ops/plan/ownership.h"
-#include "protocol/features.h"
 #include "protocol/storage_use.h"
 
 namespace cctl::ops {
@@ -226,8 +225,7 @@ Result<void> checkMountsFollow(Operation& operation, const Intent& intent, const
   if (intent.without_data) return {};
   for (const HostName& name : {move.from, move.to}) {
     CCTL_TRY(const HostConnection* host, operation.fleet.await(name));
-    if (host->asleep || host->bare || !protocol::hasFeature(host->hello, protocol::kStorageFeature))
-      return {};
+    if (host->asleep || host->bare) return {};
   }
   CCTL_TRY(const auto target, examine(operation, {move.id, move.to}, use));
   for (const std::string& path : target.storage.filled) std::erase(paths, path);

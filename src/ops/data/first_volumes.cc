@@ -6,7 +6,6 @@
 #include "ops/core/render.h"
 #include "ops/data/data_copy.h"
 #include "ops/data/data_loss.h"
-#include "protocol/features.h"
 #include "protocol/layer_files.h"
 
 namespace cctl::ops {
@@ -19,10 +18,7 @@ Result<protocol::LayerFilesReply> askAboutLayer(Operation& operation, const Mani
                                                 LayerQuestion question) {
   if (old.difference.new_volumes.empty() || !old.running) return protocol::LayerFilesReply();
   CCTL_TRY(const HostConnection* host, operation.fleet.await(old.host));
-  // A dry run does not upgrade the shim.
-  if (const Result<void> able = checkFeatures(*host, {protocol::kLayerFilesFeature}); !able)
-    return question == LayerQuestion::kKeep ? fail(able.error())
-                                            : Result<protocol::LayerFilesReply>();
+  if (host->bare) return protocol::LayerFilesReply();  // only in a dry run
   protocol::LayerFilesRequest request{
       .instance = operation.ref(old.id),
       .owner = operation.ref(manifest.isGuest() ? InstanceId{manifest.data_of, 0} : old.id),

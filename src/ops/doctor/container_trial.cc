@@ -6,7 +6,6 @@
 #include "ops/core/operation.h"
 #include "ops/fleet/shim_client.h"
 #include "protocol/diagnostics.h"
-#include "protocol/features.h"
 
 namespace cctl::ops {
 namespace {
@@ -50,8 +49,7 @@ Result<protocol::ContainerTrialReply> tryContainer(HostConnection& host, HostPoo
     request.private_network |= manifest.hasPrivateNetwork();
     request.init |= manifest.container->init;
   }
-  if (!is_needed || !protocol::hasFeature(host.hello, protocol::kImageFeature))
-    return protocol::ContainerTrialReply();
+  if (!is_needed || host.bare) return protocol::ContainerTrialReply();
   if (request.private_network) chooseTrialPeer(host, fleet, peers, request, cancel);
   return host.shim->call<protocol::ContainerTrialReply>(request, Deadline::in(kRequestTimeout),
                                                         cancel);

@@ -3,7 +3,6 @@
 #include <csignal>
 
 #include "ops/core/probe.h"
-#include "protocol/features.h"
 
 namespace cctl::ops {
 namespace {
@@ -11,19 +10,14 @@ namespace {
 // Sends a request that may take as long as the instance's own timeouts allow.
 template <typename Reply, typename Request>
 Result<Reply> sendSlow(HostPool& hosts, const HostName& name, const Request& request,
-                       int generation, const CancelToken* cancel,
-                       const Effects::Guard& guard = {}) {
+                       const CancelToken* cancel, const Effects::Guard& guard = {}) {
+  // The shim sends heartbeats meanwhile, and each one extends the deadline.
+  constexpr Millis kUntilHeartbeat{75'000};
   return atHost<Reply>(hosts, name, [&](HostConnection& host) -> Result<Reply> {
-    // A shim that lists features sends heartbeats meanwhile, and each one extends the deadline.
-    constexpr Millis kUntilHeartbeat{75'000};
-    if (guard)
-      return host.shim->call<Reply>(
-          request, Deadline::in(kUntilHeartbeat), cancel,
-          [&](const auto&... /*heartbeat*/) { return guard(); }, kUntilHeartbeat);
-    if (!host.hello.features.empty())
-      return host.shim->call<Reply>(request, Deadline::in(kUntilHeartbeat), cancel);
-    CCTL_TRY(const Deadline deadline, deadlineFor(host, request.instance, generation));
-    return host.shim->call<Reply>(request, deadline, cancel);
+    if (!guard) return host.shim->call<Reply>(request, Deadline::in(kUntilHeartbeat), cancel);
+    return host.shim->call<Reply>(
+        request, Deadline::in(kUntilHeartbeat), cancel,
+        [&](const auto&... /*heartbeat*/) { return guard(); }, kUntilHeartbeat);
   });
 }
 
@@ -57,8 +51,6 @@ Result<protocol::AllocateReply> Effects::allocate(const Placed& where, const Man
 }
 
 Result<void> Effects::prepare(const HostName& host, protocol::GenerationSpec spec) const {
-  CCTL_TRY(const HostConnection* connection, operation_.fleet.await(host));
-  CCTL_CHECK(checkFeatures(*connection, protocol::requiredFeatures(spec)));
   const protocol::PrepareRequest request{std::move(spec), caller()};
   CCTL_CHECK(askHost(operation_.fleet, host, request, operation_.cancel));
   return {};
@@ -69,8 +61,7 @@ Result<protocol::StartReply> Effects::start(const Placed& where, int generation,
                                             const Guard& guard) const {
   const protocol::StartRequest request{operation_.ref(where.instance), generation, caller(),
                                        in_handover};
-  return sendSlow<protocol::StartReply>(operation_.fleet, where.host, request, generation, cancel,
-                                        guard);
+  return sendSlow<protocol::StartReply>(operation_.fleet, where.host, request, cancel, guard);
 }
 
 Result<protocol::StartReply> Effects::restart(const Placed& where,
@@ -78,26 +69,26 @@ Result<protocol::StartReply> Effects::restart(const Placed& where,
                                               const CancelToken* cancel) const {
   protocol::RestartRequest request{operation_.ref(where.instance), caller(), std::nullopt};
   if (files != nullptr) request.files = rewriting(where, *files);
-  return sendSlow<protocol::StartReply>(operation_.fleet, where.host, request, 0, cancel);
+  return sendSlow<protocol::StartReply>(operation_.fleet, where.host, request, cancel);
 }
 
 Result<protocol::StopReply> Effects::stop(const Placed& where, int generation, int back_to,
                                           bool in_handover) const {
   const protocol::StopRequest request{
       operation_.ref(where.instance), generation, false, caller(), back_to, in_handover};
-  return sendSlow<protocol::StopReply>(operation_.fleet, where.host, request, generation, nullptr);
+  return sendSlow<protocol::StopReply>(operation_.fleet, where.host, request, nullptr);
 }
 
 Result<protocol::StopReply> Effects::hold(const Placed& where, const CancelToken* cancel,
                                           const std::string& by) const {
   protocol::StopRequest request{operation_.ref(where.instance), 0, true, caller()};
   if (!by.empty()) request.caller = {by, "its host had lost that it was stopped", token_};
-  return sendSlow<protocol::StopReply>(operation_.fleet, where.host, request, 0, cancel);
+  return sendSlow<protocol::StopReply>(operation_.fleet, where.host, request, cancel);
 }
 
 Result<protocol::StopReply> Effects::remove(const Placed& where, bool data_moved) const {
   const protocol::ForgetRequest request{operation_.ref(where.instance), caller(), data_moved};
-  auto reply = sendSlow<protocol::StopReply>(operation_.fleet, where.host, request, 0, nullptr);
+  auto reply = sendSlow<protocol::StopReply>(operation_.fleet, where.host, request, nullptr);
   // Not found counts as success: the shim may have been killed after the removal and before its
   // reply.
   if (!reply && reply.error().code == Code::kNotFound) return protocol::StopReply{};
@@ -148,7 +139,6 @@ Result<void> Effects::reconfigure(const Placed& where, const protocol::Generatio
     if (command) timeout += command->timeout;
   CCTL_CHECK(atHost<protocol::Empty>(
       operation_.fleet, where.host, [&](HostConnection& host) -> Result<protocol::Empty> {
-        CCTL_CHECK(checkFeatures(host, protocol::requiredFeatures(request)));
         return host.shim->call<protocol::Empty>(request, Deadline::in(timeout));
       }));
   return {};

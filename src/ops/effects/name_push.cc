@@ -6,7 +6,6 @@
 #include "ops/core/probe.h"
 #include "ops/effects/encoded_endpoints.h"
 #include "ops/state/read_sets.h"
-#include "protocol/features.h"
 #include "registry/membership.h"
 #include "registry/register_snapshot.h"
 
@@ -64,7 +63,7 @@ Result<protocol::Empty> sendMissing(
 
 Result<protocol::Empty> sendPatch(HostConnection& host, const protocol::NamesPatchRequest& patch,
                                   const NamedServices& whole) {
-  if (!patch.services.empty() && protocol::hasFeature(host.hello, protocol::kNamesPatchFeature)) {
+  if (!patch.services.empty()) {
     const auto reply =
         host.shim->call<protocol::NamesPatchReply>(patch, Deadline::in(kRequestTimeout));
     if (reply && reply->mismatched.empty()) return {};

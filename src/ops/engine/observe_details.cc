@@ -158,7 +158,7 @@ void observeRoutes(const Observed& of, const IngressRecord& record, Details& det
       });
   const protocol::IngressTable table = ingressTableOf(record);
   for (size_t i = 0; i < hosts.size(); ++i)
-    if (proxies[i] && proxies[i]->table != digestOfTable(tableInFormat(table, proxies[i]->format)))
+    if (proxies[i] && proxies[i]->table != digestOfTable(table))
       details.stale_proxies.insert(hosts[i]);
 }
 

@@ -99,17 +99,6 @@ DrainSituation situationOf(const Execution& run, const DrainStep& step, const Pr
           .is_rollback = run.limits.is_rollback};
 }
 
-// A shim before 0.3.0 obeys a start without a quorum, which would write to the original.
-Result<void> checkSourceStayedDown(Operation& operation, const Move& move) {
-  if (move.from == move.to || operation.inventory().findHost(move.from) == nullptr) return {};
-  const auto report = reportOf(operation.fleet, move.from, move.id.service.str(), nullptr);
-  const auto runs = [&](const protocol::InstanceStatus& status) {
-    return status.index == move.id.index && (status.wanted || status.pid != 0);
-  };
-  if (!report || std::ranges::none_of(report->instances, runs)) return {};
-  return fail(Code::kFailed, "{} was started again on {} during its move", move.id, move.from);
-}
-
 // If its host is lost now, the reconciler ends the handover there later.
 Result<void> endHandover(const Execution& run, const Move& move, const Progress& progress) {
   if (run.manifest().stateful)
@@ -124,8 +113,6 @@ Result<void> endHandover(const Execution& run, const Move& move, const Progress&
 // happened, so the undo is given up before it. Recovery then follows whatever the registry says.
 Result<void> commitMoves(const Execution& run, const CommitMoveStep& step, const Progress& progress,
                          StepResult& result) {
-  for (const Move& move : step.items)
-    if (step.source_is_stopped) CCTL_CHECK(checkSourceStayedDown(run.operation, move));
   result.results.handed_over = step.items;
   result.committed = instancesOf(step.items);
   CCTL_CHECK(recordEdit(run.operation, run.service(), recordMoves(step.items)));

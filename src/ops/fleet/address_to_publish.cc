@@ -3,8 +3,6 @@
 #include "base/file.h"
 #include "ops/fleet/fixed_address.h"
 #include "ops/fleet/published_address.h"
-#include "protocol/address_choice.h"
-#include "protocol/features.h"
 #include "transport/bootstrap.h"
 
 namespace cctl::ops {
@@ -12,8 +10,9 @@ namespace cctl::ops {
 Result<std::string> addressToPublish(const Host& host, HostConnection& connection,
                                      const CancelToken* cancel) {
   constexpr Millis kProbeTime{10'000};
-  const bool has_chosen = protocol::hasFeature(connection.hello, protocol::kChoseIpv4Feature);
-  if (const auto given = has_chosen ? fixedAddressOf(host) : host.publishedAddress()) return *given;
+  if (const auto given =
+          connection.hello.chose_ipv4 ? fixedAddressOf(host) : host.publishedAddress())
+    return *given;
   static const std::string kOurBoot =
       readFile("/proc/sys/kernel/random/boot_id", 1024).value_or("");
   const protocol::HelloReply& hello = connection.hello;

@@ -17,14 +17,6 @@ constexpr Millis kBetweenTries{100};
 constexpr Millis kRest{2'000};          // after a round of them in vain
 constexpr Millis kRestOfAbsent{5'000};  // after a connection in vain to a host that never answered
 
-Result<void> checkProtocol(const HostConnection& connection) {
-  if (connection.hello.protocol >= kAcceptorProtocol) return {};
-  return fail(Code::kNotFound,
-              "{}: the shim there ({}) is from before the registry had a quorum; run 'clusterctl "
-              "bootstrap {}'",
-              connection.name, connection.hello.version, connection.name);
-}
-
 }  // namespace
 
 // To one host. Thread-safe; kept alive by what waits for it.
@@ -98,7 +90,6 @@ class FleetAcceptors::Line : public std::enable_shared_from_this<Line> {
     // Where no shim was placed yet there is no registry either.
     if (!connection && hasNoShim(connection.error())) return on_reply(AcceptorReply{});
     if (!connection) return ask(AcceptorRequest{}, on_reply);
-    if (auto fits = checkProtocol(**connection); !fits) return on_reply(fail(fits.error()));
     on_reply(acceptorOf((*connection)->hello));
   }
 
@@ -111,7 +102,6 @@ class FleetAcceptors::Line : public std::enable_shared_from_this<Line> {
 
   // `connection` outlives this.
   void use(HostConnection& connection) {
-    if (auto fits = checkProtocol(connection); !fits) return rest(fits.error(), kRestOfAbsent);
     {
       const std::lock_guard lock(mutex_);
       connection_ = &connection;

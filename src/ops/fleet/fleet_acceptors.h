@@ -13,9 +13,6 @@
 
 namespace cctl::ops {
 
-// The oldest protocol in which a shim knows the acceptor's messages.
-inline constexpr int kAcceptorProtocol = 2;
-
 class FleetAcceptors final : public registry::AcceptorLinks {
  public:
   // Hosts that were not begun in `fleet` are, with Need::kShim. `fleet` must outlive it.

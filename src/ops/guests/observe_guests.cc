@@ -48,8 +48,6 @@ Result<void> checkGuestFits(Operation& operation, const Desired& desired,
   CCTL_TRY(const RunSetting setting,
            deployedSetting(operation, guest, targetOf(desired, first.instance.index)));
   const Manifest& manifest = *setting.manifest;
-  if (!host->bare && !host->asleep)
-    CCTL_CHECK(checkFeatures(*host, featuresOf(*setting.inventory, manifest)));
   CCTL_TRY(const ReleaseSource release,
            bringRelease(operation, guest, setting.version, true, FetchFiles::kWhenNeeded));
   const std::string spec = setting.spec();

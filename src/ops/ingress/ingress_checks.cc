@@ -2,14 +2,10 @@
 
 #include <charconv>
 
-#include "model/core/address_host.h"
 #include "model/core/route_users.h"
-#include "model/reference/key_versions.h"
 #include "ops/acme/keys.h"
-#include "ops/core/render.h"
 #include "ops/ingress/ingress_hosts.h"
 #include "ops/ingress/ingress_rules.h"
-#include "protocol/links.h"
 #include "release/requirements.h"
 #include "transport/shell_quote.h"
 
@@ -30,20 +26,6 @@ Result<void> checkOwnCertificate(const IngressRecord& record, WallTime now, cons
   return fail(Code::kBadInput,
               "{}: nothing was changed: route.tls: {}; check the secrets {} and {}", route.service,
               usable.error().message, route.cert_secret, route.key_secret);
-}
-
-// A key that a shim with an older format of the ingress table would ignore, or "", and the format
-// that has it.
-std::pair<std::string, int> keyOfNewestTable(const Inventory& inventory, const Manifest& manifest) {
-  for (const HttpRoute& route : manifest.routes)
-    if (isAddressHost(route.host)) return {"host: " + route.host, 4};
-  for (const HttpRoute& route : manifest.routes)
-    if (route.isHttpsOnly()) return {route.master.empty() ? route.host : "serve.route", 3};
-  for (const VersionedUse& use : inventory.isIngress(manifest.service)
-                                     ? versionedUsesOfCluster(inventory)
-                                     : versionedUsesOf(inventory, manifest))
-    if (use.what.starts_with("route.") || use.what.starts_with("ingress.")) return {use.what, 2};
-  return {"", 1};
 }
 
 }  // namespace
@@ -91,29 +73,12 @@ Result<void> checkChainsStay(Operation& operation, const Manifest& manifest,
 Result<void> checkProxiesFit(Operation& operation, const Manifest& manifest,
                              const std::vector<HostConnection*>& targets) {
   const Inventory& inventory = operation.inventory();
-  if (!inventory.ingress) return {};
   // A master's login has no shell.
   if (inventory.isIngress(manifest.service) && operation.secrets.runs_sources)
     for (HostConnection* host : targets)
       if (const std::string version = findOutdatedProxy(*host, operation.cancel); !version.empty())
         return fail(Code::kBadInput, "{}: nothing was changed: HAProxy {} on {} is too old; {}",
                     manifest.service, version, host->name, kInstallIngressProgram);
-  if (manifest.isReplicaSet() && !manifest.routes.empty()) {
-    operation.fleet.begin(inventory.ingress->hosts, Need::kShim);
-    for (const HostConnection* host : connectedOf(operation.fleet, inventory.ingress->hosts))
-      if (!host->bare) CCTL_CHECK(checkFeatures(*host, {protocol::kPrimaryFeature}));
-  }
-  const auto [key, format] = keyOfNewestTable(inventory, manifest);
-  if (key.empty()) return {};
-  const bool sets_http2 = http2SettingOf(manifest).has_value();
-  for (const HostName& host : inventory.ingress->hosts)
-    if (const auto status = statusOfKeeper(operation, host.str());
-        status &&
-        ((status->has_proxy && status->format < format) || (sets_http2 && status->http2.empty())))
-      return fail(
-          Code::kRefused,
-          "{}: nothing was changed: the shim on {} is too old for `{}`; run 'clusterctl bootstrap'",
-          manifest.service, host, sets_http2 ? "ingress.http2" : key);
   return {};
 }
 

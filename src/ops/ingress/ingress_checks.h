@@ -15,8 +15,8 @@ namespace cctl::ops {
 [[nodiscard]] Result<void> checkChainsStay(Operation& operation, const Manifest& manifest,
                                            const SecretValues& secrets);
 
-// kRefused if the shim of a proxy would ignore a key of the manifest. For the ingress itself,
-// kBadInput if one of the `targets` has too old an HAProxy.
+// kBadInput if the manifest is that of the ingress, and one of the `targets` has too old an
+// HAProxy.
 [[nodiscard]] Result<void> checkProxiesFit(Operation& operation, const Manifest& manifest,
                                            const std::vector<HostConnection*>& targets);
 

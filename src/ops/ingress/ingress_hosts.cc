@@ -7,7 +7,6 @@
 #include "ops/core/probe.h"
 #include "ops/ingress/ingress_rules.h"
 #include "ops/ingress/ingress_table.h"
-#include "protocol/features.h"
 #include "protocol/stored_secrets.h"
 
 namespace cctl::ops {
@@ -29,9 +28,6 @@ Result<Reply> callKeeper(Operation& operation, const std::string& keeper, const 
   if (const auto host = operation.fleet.await(name); !host)
     return fail(Error{Code::kUnreachable, host.error().message});
   return atHost<Reply>(operation.fleet, name, [&](HostConnection& host) -> Result<Reply> {
-    if (!protocol::hasFeature(host.hello, protocol::kIngressFeature))
-      return fail(Code::kRefused,
-                  "its shim is too old for the ingress; run 'clusterctl bootstrap'");
     return host.shim->call<Reply>(request, Deadline::in(kRequestTimeout), operation.cancel);
   });
 }
@@ -73,14 +69,13 @@ const char* http2ModeOf(const IngressRecord& record) {
   return record.has_auto_http2 ? protocol::kHttp2Auto : protocol::kHttp2On;
 }
 
-// Nothing if the host is up to date, or its shim is too old. Nobody verifies a default certificate,
+// Nothing if the host is up to date. Nobody verifies a default certificate,
 // so each host gets its own, and the registry need not know it.
 Result<std::optional<protocol::IngressListener>> listenerUpdate(const IngressRecord& record,
                                                                 const IngressStatus& status) {
   protocol::IngressListener listener{.http2 = http2ModeOf(record)};
   const bool lacks_certificate = !record.trusted_proxies.empty() && !status.has_default_certificate;
-  if (status.http2.empty() || (status.http2 == listener.http2 && !lacks_certificate))
-    return std::nullopt;
+  if (status.http2 == listener.http2 && !lacks_certificate) return std::nullopt;
   if (lacks_certificate) {
     CCTL_TRY(listener.default_certificate,
              newSelfSignedCertificate(protocol::kDefaultCertificateName));
@@ -98,14 +93,10 @@ bool servesTable(const IngressStatus& status, const protocol::IngressTable& tabl
 Result<IngressStatus> updateKeeper(Operation& operation, const std::string& keeper) {
   CCTL_TRY(IngressStatus status, statusOfKeeper(operation, keeper));
   CCTL_TRY(const IngressRecord record, readIngressRecord(operation.registers));
-  const protocol::IngressTable whole = ingressTableOf(record);
-  const protocol::IngressTable table = tableInFormat(whole, status.format);
+  const protocol::IngressTable table = ingressTableOf(record);
   CCTL_TRY(const auto listener, listenerUpdate(record, status));
+  if (servesTable(status, table) && !listener) return status;
   std::string missing;
-  if (status.has_proxy && status.format < formatOfTable(whole))
-    missing = "its shim is too old for the settings of the routes; run 'clusterctl bootstrap'";
-  else if (servesTable(status, table) && !listener)
-    return status;
   for (const std::string& digest : table.secrets)
     if (std::ranges::count(status.secrets, digest) == 0)
       if (const Result<void> copied = copySecret(operation, record, digest, keeper); !copied)

@@ -45,24 +45,9 @@ constexpr char kIngressKey[] = "ingress";
 constexpr int kIngressFormat = 4;
 constexpr int kMostIngressEdits = 20;
 
-// Whether version 0.3.0 would publish the routes without some of their settings.
-bool hasSettingsAfter030(const IngressRecord& record) {
-  return record.proxy_protocol || !record.health_path.empty() || !record.guards.empty() ||
-         std::ranges::any_of(record.routes, [](const HttpRoute& one) {
-           return one != HttpRoute{one.host, one.path,        one.service,
-                                   one.port, one.cert_secret, one.key_secret};
-         });
-}
-
-int formatOfRecord(const IngressRecord& record) {
-  if (std::ranges::any_of(record.routes, isAddressHost, &HttpRoute::host)) return 4;
-  if (std::ranges::any_of(record.routes, &HttpRoute::isHttpsOnly)) return 3;
-  return hasSettingsAfter030(record) ? 2 : 1;
-}
-
 JsonText encodeIngressRecord(const IngressRecord& record) {
   protocol::FieldWriter writer;
-  writer("format", formatOfRecord(record));
+  writer("format", kIngressFormat);
   describe(writer, record);
   return {dumpJson(Json::parse(writer.take()))};
 }

@@ -100,21 +100,4 @@ protocol::IngressTable ingressTableOf(const IngressRecord& record) {
   return table;
 }
 
-protocol::IngressTable tableInFormat(protocol::IngressTable table, int format) {
-  if (format >= protocol::kNewestTableFormat) return table;
-  std::erase_if(table.routes,
-                [&](const auto& route) { return formatOfRoute(route) > std::max(format, 2); });
-  if (format == 3) return table;
-  std::erase_if(table.certificates, [](const auto& one) { return isWildcardHost(one.first); });
-  if (format == 2) return table;
-  std::set<std::string> closed;
-  for (const protocol::IngressRoute& route : table.routes)
-    if (route.options.basic_auth) closed.insert(route.host);
-  std::erase_if(table.routes, [&](const protocol::IngressRoute& route) {
-    return closed.contains(route.host) || !route.options.redirect_to.empty();
-  });
-  for (protocol::IngressRoute& route : table.routes) route.options = {};
-  return {table.routes, table.trusted_proxies, table.thumbprint, table.certificates, table.secrets};
-}
-
 }  // namespace cctl::ops

@@ -12,7 +12,4 @@ std::string pageKey(const HttpRoute& route);
 
 protocol::IngressTable ingressTableOf(const IngressRecord& record);
 
-// What a shim that knows `format` gets. An older one serves no host name with a password.
-protocol::IngressTable tableInFormat(protocol::IngressTable table, int format);
-
 }  // namespace cctl::ops

@@ -7,7 +7,6 @@
 #include "ops/ingress/ingress_rules.h"
 #include "ops/ingress/page_report.h"
 #include "ops/ingress/proxy_counts.h"
-#include "protocol/features.h"
 #include "protocol/logs.h"
 
 namespace cctl::ops {
@@ -36,11 +35,8 @@ Result<protocol::VisitReply> askForPages(Operation& operation,
     if (reply || patience.passed()) break;
     if (operation.deaf.contains(proxy)) continue;
     operation.fleet.begin({proxy}, Need::kShim);
-    const Result<HostConnection*> host = operation.fleet.await(proxy);
-    if (host && protocol::hasFeature((*host)->hello, protocol::kVisitFeature))
+    if (operation.fleet.await(proxy))
       reply = askHost<protocol::VisitReply>(operation.fleet, proxy, request, operation.cancel);
-    else if (host)
-      reply = fail(Code::kRefused, "the shim on {} is too old for that", proxy);
   }
   return reply;
 }
@@ -51,7 +47,7 @@ std::vector<std::string> lastLinesBehind(Operation& operation, const protocol::P
   if (operation.inventory().findHost(name) == nullptr) return {};
   operation.fleet.begin({name}, Need::kShim);
   const Result<HostConnection*> host = operation.fleet.await(name);
-  if (!host || !protocol::hasFeature((*host)->hello, protocol::kLogSearchFeature)) return {};
+  if (!host) return {};
   protocol::LogsRequest request;
   request.instance = {answer.service, answer.index};
   request.lines = kPageLogLines;

@@ -39,12 +39,6 @@ Result<MasterRoutes> knownRoutes(Operation& operation, const MasterRecord& recor
   return fetchBundle(operation.fleet, record).and_then(routesOf);
 }
 
-Result<void> checkMastersKnow(Operation& operation, const VersionedUses& uses) {
-  if (uses.empty()) return {};
-  CCTL_TRY(const Desired masters, readDesired(operation.registers, ServiceName(kMasterService)));
-  return checkMastersAccept(masters.version, uses);
-}
-
 Result<void> storeBundle(HostConnection& host, const Bundle& bundle,
                          const protocol::Caller& caller) {
   CCTL_CHECK(host.shim->call<protocol::Empty>(

@@ -4,7 +4,6 @@
 #include <string>
 #include <vector>
 
-#include "model/reference/key_versions.h"
 #include "ops/core/operation.h"
 #include "ops/masters/bundle.h"
 #include "ops/state/master_record.h"
@@ -32,8 +31,5 @@ HostErrors authorizeOn(Operation& operation, const std::vector<HostConnection*>&
 // Removes from these hosts the bundles, binaries and specs that the masters no longer use.
 void pruneMasterFiles(Operation& operation, const std::vector<HostConnection*>& hosts,
                       const std::string& bundle_digest);
-
-// kRefused if the installed masters are too old for one of the uses.
-[[nodiscard]] Result<void> checkMastersKnow(Operation& operation, const VersionedUses& uses);
 
 }  // namespace cctl::ops

@@ -15,7 +15,6 @@
 namespace cctl::ops {
 namespace {
 
-constexpr char kFirstMasterWithPins[] = "0.5.0";
 constexpr int kMostBundleAttempts = 5;
 
 // The masters must keep watching a host that has instances.
@@ -64,15 +63,9 @@ Result<Bundle> nextBundle(Operation& operation, const MasterRecord& record, cons
                           const Sent& sent) {
   const Inventory& inventory = operation.inventory();
   BundleUpdate update{inventory, {}, sentFiles(inventory, sent), {}};
-  for (const auto& [name, manifest] : inventory.services)
-    if (update.is_sent(manifestFileOf(inventory.applicationOf(name))))
-      CCTL_CHECK(checkMastersKnow(operation, versionedUsesOf(inventory, manifest)));
   CCTL_TRY(MasterRoutes routes, routesOf(current));
   const bool sends_settings = checkoutApplies(operation, sent.settings);
-  if (sends_settings) {
-    CCTL_CHECK(checkMastersKnow(operation, versionedUsesOfCluster(inventory)));
-    CCTL_CHECK(updateRoutes(operation, record, routes));
-  }
+  if (sends_settings) CCTL_CHECK(updateRoutes(operation, record, routes));
   CCTL_TRY(update.own, makeBundle(inventory, routes, operation.cancel));
   Bundle local = localEntriesOf(update.own);
   // Other signers are recorded only once the guard has passed them. Otherwise an outdated file that
@@ -84,12 +77,6 @@ Result<Bundle> nextBundle(Operation& operation, const MasterRecord& record, cons
   CCTL_TRY(update.kept, recordCheckout(operation, sent, &local));
   if (!sends_settings) update.kept.insert(kClusterFile);
   CCTL_TRY(Bundle bundle, mergeBundles(current, update));
-  if (bundle.contains(kBundledPins) &&
-      !checkMastersKnow(operation, {{"", "", kFirstMasterWithPins}}))
-    operation.warnOnce("",
-                       "the installed masters are too old to keep the previous variables and "
-                       "templates of the other "
-                       "services; run 'clusterctl serve --install'");
   const bool is_whole = bundle == update.own;
   if (!update.kept.contains(kClusterFile)) {
     CCTL_TRY(bundle, guardSignOff(operation, current, std::move(bundle)));

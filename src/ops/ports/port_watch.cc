@@ -1,7 +1,6 @@
 #include "ops/ports/port_watch.h"
 
 #include "ops/core/probe.h"
-#include "protocol/features.h"
 
 namespace cctl::ops {
 namespace {
@@ -18,9 +17,7 @@ PortWatch::PortWatch(Operation& operation, const Manifest& manifest, Endpoint en
       timer_(operation.runtime()) {}
 
 bool PortWatch::isPossible() const {
-  if (endpoint_.ports.empty()) return false;
-  const Result<HostConnection*> host = operation_.fleet.await(endpoint_.host);
-  return host && protocol::hasFeature((*host)->hello, protocol::kListenersFeature);
+  return !endpoint_.ports.empty() && operation_.fleet.await(endpoint_.host);
 }
 
 PortHints PortWatch::observe() const {

@@ -1,25 +1,14 @@
 #include "ops/queries/client_traces.h"
 
 #include "base/append.h"
+#include "ops/core/operation.h"
 #include "ops/core/probe.h"
-#include "protocol/features.h"
 
 namespace cctl::ops {
-namespace {
-
-std::vector<HostName> hostsWithTraces(const std::vector<HostConnection*>& hosts) {
-  std::vector<HostName> names;
-  for (const HostConnection* host : hosts)
-    if (protocol::hasFeature(host->hello, protocol::kClientTracesFeature))
-      names.push_back(host->name);
-  return names;
-}
-
-}  // namespace
 
 std::vector<Watcher> findWatchers(Operation& operation, const ServiceName& service,
                                   const std::vector<HostConnection*>& hosts, HostErrors& unknown) {
-  const std::vector<HostName> asked = hostsWithTraces(hosts);
+  const std::vector<HostName> asked = namesOf(hosts);
   const auto replies =
       forEachOf<protocol::WatchersReply>(operation.fleet, asked, [&](const HostName& host) {
         return askHost<protocol::WatchersReply>(
@@ -47,10 +36,7 @@ std::vector<Watcher> findWatchers(Operation& operation, const ServiceName& servi
 // The first request finds the ports, and makes every shim note its checks before the baseline.
 TraceReader::TraceReader(Operation& operation, const ServiceName& service,
                          const std::vector<HostConnection*>& hosts)
-    : operation_(operation),
-      service_(service),
-      asked_(hostsWithTraces(hosts)),
-      connections_(service) {
+    : operation_(operation), service_(service), asked_(namesOf(hosts)), connections_(service) {
   for (const HostConnection* host : hosts) {
     std::vector<std::string>& addresses = traces_[host->name].addresses = {host->published_address};
     appendTo(addresses, host->hello.addresses);

@@ -16,7 +16,6 @@
 #include "model/core/utf8.h"
 #include "ops/artifacts/specs.h"
 #include "ops/queries/debug_files.h"
-#include "protocol/features.h"
 #include "release/release_store.h"
 
 namespace cctl::ops {
@@ -214,10 +213,8 @@ Result<std::vector<protocol::Core>> listCores(HostConnection& host, const std::s
     return {};
   };
   CCTL_TRY([[maybe_unused]] const auto reply,
-           host.shim->call<protocol::Empty>(
-               protocol::CoresRequest{
-                   service, protocol::hasFeature(host.hello, protocol::kCrashReportsFeature)},
-               Deadline::in(kRequestTimeout), cancel, on_item));
+           host.shim->call<protocol::Empty>(protocol::CoresRequest{service},
+                                            Deadline::in(kRequestTimeout), cancel, on_item));
   return cores;
 }
 

@@ -3,7 +3,6 @@
 
 #include "model/core/node_set.h"
 #include "ops/core/probe.h"
-#include "protocol/features.h"
 #include "protocol/records.h"
 
 namespace cctl::ops {
@@ -14,11 +13,7 @@ std::map<HostName, Reply> askRecords(Operation& operation, const std::vector<Hos
                                      const Request& request, HostErrors& errors) {
   operation.fleet.begin(hosts, Need::kShim);
   auto replies = forEachOf<Reply>(operation.fleet, hosts, [&](const HostName& name) {
-    return atHost<Reply>(operation.fleet, name, [&](HostConnection& host) -> Result<Reply> {
-      if (!protocol::hasFeature(host.hello, protocol::kRecordsFeature))
-        return fail(Code::kRefused, "its shim is too old; run 'clusterctl bootstrap'");
-      return host.shim->call<Reply>(request, Deadline::in(kRequestTimeout), operation.cancel);
-    });
+    return askHost<Reply>(operation.fleet, name, request, operation.cancel);
   });
   std::map<HostName, Reply> by_host;
   for (size_t i = 0; i < hosts.size(); ++i) {

@@ -2,7 +2,6 @@
 
 #include "ops/fleet/shim_client.h"
 #include "protocol/containers.h"
-#include "protocol/features.h"
 
 namespace cctl::ops {
 
@@ -26,9 +25,7 @@ Result<void> chooseOutbound(Operation& operation, const HostConnection& host, bo
 
 Result<void> prepareOutbound(const Operation& operation, const HostConnection& host,
                              const protocol::GenerationSpec& spec) {
-  if (!spec.container || !protocol::wantsNat(*spec.container) ||
-      !protocol::hasFeature(host.hello, protocol::kNatFeature))
-    return {};
+  if (!spec.container || !protocol::wantsNat(*spec.container) || host.bare) return {};
   CCTL_TRY(const auto reply,
            host.shim->call<protocol::NatReply>(protocol::NatRequest{},
                                                Deadline::in(kRequestTimeout), operation.cancel));

@@ -18,7 +18,6 @@ constexpr size_t kRunTailBytes = 8192;
 template <typename Request>
 Result<protocol::RunResult> callRun(Operation& operation, HostConnection& host,
                                     const Request& request, const OnRunOutput& on_output) {
-  CCTL_CHECK(checkFeatures(host, {protocol::kRunFeature}));
   const auto on_frame = [&](const protocol::Frame& frame, ShimClient::Upload&) -> Result<void> {
     if (on_output && frame.kind == protocol::FrameKind::kData && !frame.payload.empty())
       on_output(frame.payload.front(), std::string_view(frame.payload).substr(1));
@@ -31,7 +30,6 @@ Result<protocol::RunResult> callRun(Operation& operation, HostConnection& host,
 Result<protocol::RunResult> callWithInput(const Operation& caller, HostConnection& host,
                                           const protocol::RunRequest& request,
                                           const OnRunOutput& on_output, RunInput& input) {
-  CCTL_CHECK(checkFeatures(host, {protocol::kRunInputFeature}));
   CancelToken cancel(caller.cancel);
   Operation operation = caller;
   operation.cancel = &cancel;

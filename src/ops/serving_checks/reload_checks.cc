@@ -1,7 +1,6 @@
 #include "ops/serving_checks/reload_checks.h"
 
 #include "ops/core/probe.h"
-#include "protocol/features.h"
 #include "protocol/recheck.h"
 
 namespace cctl::ops {
@@ -9,9 +8,6 @@ namespace cctl::ops {
 std::optional<std::string> failedRecheck(const Execution& run, const InstanceId& id,
                                          const Running& running) {
   Operation& operation = run.operation;
-  const auto host = operation.fleet.await(running.host);
-  if (!host || !protocol::hasFeature((*host)->hello, protocol::kRecheckFeature))
-    return std::nullopt;
   const auto reply = askHost<protocol::RecheckReply>(
       operation.fleet, running.host,
       protocol::RecheckRequest{operation.ref(id), running.generation}, operation.cancel);

@@ -11,8 +11,6 @@ namespace {
 
 using TargetNames = std::map<std::string, std::string>;  // by targetKey()
 
-constexpr char kFirstMasterWithTests[] = "0.5.0";
-
 Result<void> resultOfTarget(const Result<std::vector<std::string>>& answers,
                             const std::string& key) {
   if (!answers) return fail(answers.error());
@@ -31,12 +29,6 @@ void sendFromMasters(ops::Operation& operation, const TargetNames& targets, cons
     operation.events.warning("", "no installed master was tested: " + masters.error().message);
   if (!masters || masters->version.empty() || !isMasterService(operation.inventory(), service))
     return;
-  if (Build{masters->version.substr(0, masters->version.find('-'))} <
-      Build{kFirstMasterWithTests}) {
-    operation.events.warning(
-        "", "the installed masters are too old to send a test; run 'clusterctl serve --install'");
-    return;
-  }
   std::vector<HostName> hosts;
   for (const auto& [index, host] : masters->placement) hosts.emplace_back(host);
   operation.fleet.begin(hosts, ops::Need::kShim);

@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "base/append.h"
-#include "protocol/features.h"
 
 namespace cctl::serve {
 namespace {
@@ -102,8 +101,7 @@ std::vector<InstanceWitnesses::Question> InstanceWitnesses::beginRound(
   std::vector<Question> questions;
   for (const HostName& name : witnesses) {
     const Result<Session> witness = context_.sessions.find(name);
-    if (!witness || !protocol::hasFeature((*witness)->hello, protocol::kEndpointProbeFeature))
-      continue;
+    if (!witness) continue;
     questions.push_back({suspect, *witness, Tried::kInstance, *request});
     const auto replicas = replicasOnThirdHosts(cluster, suspect->endpoint, name);
     if (replicas.empty()) continue;

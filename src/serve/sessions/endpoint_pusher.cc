@@ -2,8 +2,6 @@
 
 #include <algorithm>
 
-#include "protocol/features.h"
-
 namespace cctl::serve {
 namespace {
 
@@ -70,9 +68,8 @@ void EndpointPusher::runRound() {
 void EndpointPusher::push(const HostName& host) {
   const Result<Session> session = sessions_.find(host);
   if (!session) return;
-  const bool can_patch = protocol::hasFeature((*session)->hello, protocol::kNamesPatchFeature);
   std::unique_lock lock(mutex_);
-  const PushBatch batch = ledger_.takeBatch(host, can_patch);
+  const PushBatch batch = ledger_.takeBatch(host);
   lock.unlock();
   if (batch.items.empty()) return;
   ops::ShimClient& shim = *(*session)->shim;

@@ -117,7 +117,7 @@ std::vector<HostName> PushLedger::hostsToCheck() const {
   return hosts;
 }
 
-PushBatch PushLedger::takeBatch(const HostName& host, bool can_patch) {
+PushBatch PushLedger::takeBatch(const HostName& host) {
   PushBatch batch;
   const auto found = receivers_.find(host);
   if (found == receivers_.end() || found->second.is_busy) return batch;
@@ -131,7 +131,7 @@ PushBatch PushLedger::takeBatch(const HostName& host, bool can_patch) {
     const PatchSteps& steps = offered_[i]->steps;
     const auto step = std::find_if(steps.begin(), steps.end(),
                                    [&](const auto& one) { return one.from == receiver.has[i]; });
-    const bool is_patch = can_patch && step != steps.end();
+    const bool is_patch = step != steps.end();
     if (batch.items.empty()) batch.is_patch = is_patch;
     if (is_patch != batch.is_patch || bytes >= kBatchBytes) {
       first_left = first_left.value_or(i);

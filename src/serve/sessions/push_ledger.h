@@ -51,7 +51,7 @@ class PushLedger {
   // The hosts that may lack something and have no request under way.
   std::vector<HostName> hostsToCheck() const;
   // Empty if there is nothing to send. Otherwise the host gets no other batch until noteReply().
-  PushBatch takeBatch(const HostName& host, bool can_patch);
+  PushBatch takeBatch(const HostName& host);
   // `mismatched` names the services whose patches did not apply; nullopt: the request failed. The
   // host then gets the whole lists of those services, or of the entire batch.
   void noteReply(const HostName& host, const PushBatch& batch,

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <nlohmann/json.hpp>
 
-#include "protocol/features.h"
 #include "serve/core/login_pause.h"
 
 namespace cctl::serve {
@@ -26,15 +25,6 @@ bool connectsTheSame(const Inventory& before, const Inventory& now, const HostNa
   return old_host != nullptr && host != nullptr && before.root == now.root &&
          old_host->address == host->address && old_host->advertise == host->advertise &&
          old_host->ssh == host->ssh;
-}
-
-Result<void> checkWatchable(const ops::HostConnection& connection) {
-  if (protocol::hasFeature(connection.hello, protocol::kWatchFeature)) return {};
-  return fail(Error{Code::kUnreachable,
-                    fmt::format("{0}: its shim ({1}) is too old for a master; run 'clusterctl "
-                                "bootstrap {0}'",
-                                connection.name, connection.hello.version),
-                    Cause::kShimUnusable});
 }
 
 }  // namespace
@@ -76,9 +66,6 @@ void SessionPool::dial(const HostName& host) {
   const std::shared_ptr<const Inventory> inventory = inventory_;
   lock.unlock();
   auto connection = dialer_.dial(inventory, host, &closing_);
-  if (connection)
-    if (auto watchable = checkWatchable(**connection); !watchable)
-      connection = fail(watchable.error());
   if (!connection) {
     if (!closing_.cancelled()) listener_->onDialFailed(host, connection.error());
     return end(host, epoch, connection.error(), false);
@@ -100,8 +87,8 @@ void SessionPool::watch(const HostName& host, uint64_t epoch, ops::HostConnectio
     return {};
   };
   connection.shim->subscribe(
-      protocol::WatchRequest{.takes_questions = true, .gives_turns = true, .takes_lines = true},
-      on_item, [this, host, epoch](const Error& why) { end(host, epoch, why, true); });
+      protocol::WatchRequest{}, on_item,
+      [this, host, epoch](const Error& why) { end(host, epoch, why, true); });
 }
 
 bool SessionPool::noteItem(const HostName& host, uint64_t epoch) {

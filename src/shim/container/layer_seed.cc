@@ -134,24 +134,4 @@ protocol::LayerDatabases layerDatabasesOf(const std::string& root, const std::st
   return runs ? all : describeDatabases(findDatabases(seedOf(root, instance)), "");
 }
 
-std::string findUnseededFiles(const std::string& root, const std::string& instance,
-                              const std::string& inside) {
-  for (const std::string& dir : containerDirs(root)) {
-    if (const auto note = readLayerNote(dir);
-        !note || note->owner != instance || !containerLives(dir))
-      continue;
-    const std::string written = fmt::format("{}/upper{}", withoutLinks(dir), inside);
-    const auto has_content = [](const auto& file) {
-      return file.second > 0;
-    };  // unlike a mount point
-    if (withoutLinks(written) != written ||
-        std::ranges::none_of(filesOfLayer(written), has_content) || !findDatabases(written).empty())
-      continue;
-    if (const int program = containerProgramOf(holderOf(dir.substr(dir.rfind('/') + 1)));
-        program != 0)
-      return fmt::format("/proc/{}/root{}", program, inside);
-  }
-  return "";
-}
-
 }  // namespace cctl::shim

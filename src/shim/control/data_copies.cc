@@ -62,12 +62,6 @@ Result<protocol::DataInfo> inspectDataCopy(const std::string& root,
   info.layer_databases = layerDatabasesOf(root, instance);
   info.has_sqlite =
       request.finds_sqlite && (record.had_sqlite || !findDatabases(to.dir + "/.").empty());
-  if (request.use)
-    for (const auto& [name, inside] : request.use->volumes)
-      if (const std::string volume = paths::join(paths::dataDir(root, service, index), name);
-          std::ranges::count(info.storage.filled, volume) == 0)
-        if (std::string files = findUnseededFiles(root, instance, inside); !files.empty())
-          info.storage.in_layer[volume] = std::move(files);
   if (!request.lasting.empty()) {
     CCTL_TRY(info.lasting_files,
              findLastingFiles(paths::dataDir(root, service, index), request.lasting));

@@ -287,12 +287,6 @@ KeptRequest readWithoutGuests(const Parts& parts, Workers& workers,
     return beginDataRead(parts, workers, request, responder);
   };
   if (request.live || !checkMayCopy(parts, request.instance, request.caller)) return begin();
-  if (const auto guests = parts.supervisor.guests().of(request.instance);
-      !guests.empty() && !request.knows_guests)
-    return reject(responder,
-                  {Code::kRefused,
-                   fmt::format("{} uses this data with `data_of`, which needs clusterctl 0.8.0",
-                               guests.front()->spec().service)});
   return withoutGuests(parts, request.instance, DataAccess::kClosed, responder, begin);
 }
 

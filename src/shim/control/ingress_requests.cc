@@ -19,7 +19,8 @@ Result<protocol::IngressTable> readIngressTable(const std::string& root) {
   const std::string path = paths::ingressFile(root);
   if (!exists(path)) return protocol::IngressTable();
   CCTL_TRY(const std::string text, readFile(path));
-  CCTL_TRY(const Json json, unsealText(text, kIngressFileKind, path, protocol::kNewestTableFormat));
+  CCTL_TRY(const Json json,
+           unsealText(text, kIngressFileKind, path, protocol::kIngressTableFormat));
   CCTL_TRY(auto table, protocol::decodeReply<protocol::IngressTable>(dumpJson(json)));
   CCTL_CHECK(checkIngressTable(table));
   return table;
@@ -114,9 +115,10 @@ Result<protocol::Empty> Ingress::put(const protocol::IngressPutRequest& request)
       return fail(Code::kConflict, "another command has changed the routes meanwhile");
     CCTL_CHECK(checkIngressTable(request.table));
     CCTL_TRY(const Json json, parseJson(protocol::encodeReply(request.table)));
-    CCTL_CHECK(replaceFile(paths::ingressFile(host.root),
-                           sealText(kIngressFileKind, dumpJson(json), formatOfTable(request.table)),
-                           0600, Sync::kYes));
+    CCTL_CHECK(
+        replaceFile(paths::ingressFile(host.root),
+                    sealText(kIngressFileKind, dumpJson(json), protocol::kIngressTableFormat), 0600,
+                    Sync::kYes));
     table_ = request.table;
   }
   const Result<void> stored = storeListener(listenerAfter(request, listener_));
@@ -161,7 +163,7 @@ protocol::IngressStatus Ingress::status() const {
           .has_proxy = has_instance_,
           .busy = proxy_ && proxy_->isBusy(),
           .problem = problem(),
-          .format = protocol::kNewestTableFormat,
+          .format = protocol::kIngressTableFormat,
           .http2 = listener_.http2,
           .has_default_certificate = !listener_.default_certificate.empty(),
           .flaws = proxy_ ? proxy_->flaws() : std::map<std::string, std::string>()};

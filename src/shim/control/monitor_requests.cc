@@ -130,12 +130,11 @@ class MonitorRequests::Stream final : public Request, public std::enable_shared_
     onStateChange();
   }
   bool pass(const protocol::LeaderQuestion& question) {
-    if (!request_.takes_questions || responder_.congested()) return false;
+    if (responder_.congested()) return false;
     questions_.push_back(question);
     sendAtTurnEnd();
     return true;
   }
-  bool givesTurns() const { return request_.gives_turns; }
   void onDrained() override { sendAtTurnEnd(); }
 
  private:
@@ -143,7 +142,7 @@ class MonitorRequests::Stream final : public Request, public std::enable_shared_
     if (events_.size() >= kMaxWaitingEvents && responder_.congested())
       return responder_.error({Code::kFailed, "the watch was not read in time; open a new one"});
     protocol::Event& copy = events_.emplace_back(event);
-    if (copy.exit && !(copy.alert && request_.takes_lines)) copy.exit->last_lines.clear();
+    if (copy.exit && !copy.alert) copy.exit->last_lines.clear();
     // The revision has been sent, so its event waits for the next item. That halves what each
     // change of endpoints makes all hosts send to all masters.
     if (event.kind != protocol::EventKind::kNames) sendAtTurnEnd();
@@ -265,7 +264,7 @@ MonitorRequests::MonitorRequests(Router& router, const Parts& parts, Names& name
 }
 
 std::vector<Endpoint> MonitorRequests::endpointsForTurns(const std::string& service) const {
-  if (std::ranges::none_of(streams_, &Stream::givesTurns)) return {};
+  if (streams_.empty()) return {};
   return parseShownEndpoints(std::string(names_.registeredList(service)));
 }
 

@@ -7,11 +7,9 @@
 
 #include "base/build.h"
 #include "base/version.h"
-#include "protocol/address_choice.h"
 #include "protocol/client_traces.h"
 #include "protocol/data_copy.h"
 #include "protocol/endpoint_probe.h"
-#include "protocol/features.h"
 #include "protocol/layer_files.h"
 #include "protocol/listeners.h"
 #include "protocol/log_files.h"
@@ -25,6 +23,7 @@
 #include "shim/control/doctor.h"
 #include "shim/control/instance_requests.h"
 #include "shim/control/link_requests.h"
+#include "shim/control/old_clients.h"
 #include "shim/control/reach.h"
 #include "shim/control/record_requests.h"
 #include "shim/control/release_requests.h"
@@ -102,7 +101,6 @@ Ops::Ops(Host& host, Supervisor& supervisor, Acceptor& acceptor, Names& names, S
   add(&Ops::namesPatch);
   add(&Ops::names);
   add(&Ops::shutdown);
-  addRetired();
   addReleaseRequests(router_, parts_);
   addInstanceRequests(router_, parts_, restores_);
   addRunRequests(router_, parts_, runs_, links_);
@@ -123,19 +121,6 @@ void Ops::resumeAlerts() {
   hooks_.resume(host_.state.data().alerts_settled);
 }
 
-// What clients of protocol 1 ask of the one host that decided alone then. To serve them beside the
-// quorum would be to decide twice.
-void Ops::addRetired() {
-  for (const char* op : {"register-read", "register-write", "register-list"})
-    router_.addRaw(op, [](const Json&, const Responder& responder) -> Kept {
-      responder.error({Code::kRefused,
-                       fmt::format("the registry of this cluster is kept by a quorum of hosts "
-                                   "since it was used with clusterctl {}: use that or a newer one",
-                                   kVersion)});
-      return nullptr;
-    });
-}
-
 std::string Ops::registryProblem() const {
   if (!acceptor_) return acceptor_.error().message;
   if (const std::string& problem = (*acceptor_)->problem(); !problem.empty()) return problem;
@@ -149,17 +134,8 @@ Kept Ops::begin(std::string_view payload, const Responder& responder) {
 }
 
 Kept Ops::hello(const HelloRequest& request, const Responder& responder) {
-  if (request.protocol < kOldestProtocol) {
-    responder.error(
-        {Code::kRefused,
-         fmt::format("this shim ({}) speaks protocol {} to {}, clusterctl {} speaks {}: "
-                     "use a newer clusterctl",
-                     kVersion, kOldestProtocol, kProtocolVersion, request.client,
-                     request.protocol)});
-    return nullptr;
-  }
   HelloReply reply;
-  reply.protocol = std::min(request.protocol, kProtocolVersion);
+  reply.protocol = kProtocolVersion;
   reply.version = kVersion;
   reply.digest = facts_.digest;
   reply.commit_time = thisBuild().commit_time;
@@ -177,17 +153,8 @@ Kept Ops::hello(const HelloRequest& request, const Responder& responder) {
   reply.link_problem = brokenLink(host_.root, facts_.digest);
   reply.boot_hook_problem = bootHookProblem(host_.root, host_.identity);
   reply.logout_risk = logoutRisk(findUserUnit(host_.identity.cluster), host_.identity.host);
-  reply.features = supervisorFeatures();
-  reply.features.insert(reply.features.end(),
-                        {kWatchFeature,      kRunFeature,          kSecretsFeature,
-                         kDataCopyFeature,   kHandoverFeature,     kCompressedCopyFeature,
-                         kNamesPatchFeature, kLogSearchFeature,    kRunInputFeature,
-                         kJobRunFeature,     kIngressFeature,      kStorageFeature,
-                         kRecordsFeature,    kLayerFilesFeature,   kListenersFeature,
-                         kVisitFeature,      kClientTracesFeature, kCrashReportsFeature,
-                         kLogFilesFeature,   kRecheckFeature,      kEndpointProbeFeature,
-                         kConsulFeature});
-  if (hasChosenIpv4(host_.root)) reply.features.emplace_back(kChoseIpv4Feature);
+  reply.chose_ipv4 = hasChosenIpv4(host_.root);
+  reply.features = featuresForClient(request.client, reply.chose_ipv4);
   reply.watched = monitor_.isWatched();
   reply.pid = ::getpid();
   reply.uid = ::geteuid();

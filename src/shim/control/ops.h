@@ -87,7 +87,6 @@ class Ops {
 
   void sendStatus(const protocol::StatusRequest&, const Responder&);
   void onReachChange(const std::string& service, bool is_blocked, std::string text);
-  void addRetired();
   // Answers with `reply` once the services' files are written, and the endpoints are on the disk.
   void applyNames(const std::vector<protocol::NamedService>& services, const Responder& responder,
                   const std::function<std::string()>& reply);

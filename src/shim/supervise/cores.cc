@@ -338,7 +338,7 @@ class Cores final : public Request, public std::enable_shared_from_this<Cores> {
       const auto file = openPlainFile(AT_FDCWD, paths::join(dir, name), info);
       Core core;
       core.is_report = parseReportFileName(name).has_value();
-      if (!file || (core.is_report && !request_.reports)) continue;
+      if (!file) continue;
       core.service = ref.service;
       core.index = ref.index;
       core.name = name;

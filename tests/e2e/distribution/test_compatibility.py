@@ -17,9 +17,9 @@ sys.path.insert(0, os.path.join(TOP, "tests", "compat"))
 import etcd_data  # noqa: E402
 import stored_data  # noqa: E402
 import surface  # noqa: E402
-from compat_cluster import HERE, RECORDED, RELEASES, CompatCluster  # noqa: E402
+from compat_cluster import HERE, RECORDED, CompatCluster  # noqa: E402
 
-SURFACES = {release: json.loads((HERE / release / "surface.json").read_text()) for release in RELEASES}
+SURFACE = json.loads((HERE / "surface.json").read_text())
 MASTERS = "clusterctl-master"
 needs_hosts = unittest.skipUnless(namespaces_permitted(), "test hosts need root and namespaces")
 
@@ -31,16 +31,13 @@ class Interface(unittest.TestCase):
         commands = surface.command_line(CLUSTERCTL)
         available = {name: {**commands[""], **options} for name, options in commands.items()}
         short_options = surface.short_options(CLUSTERCTL)
-        for recorded in SURFACES.values():
-            self.assertEqual(surface.changed_values(recorded["commands"], available), [])
-            self.assertEqual(short_options, recorded["short_options"])
+        self.assertEqual(surface.changed_values(SURFACE["commands"], available), [])
+        self.assertEqual(short_options, SURFACE["short_options"])
 
     def test_manifest_keys_keep_their_meaning(self):
         keys = surface.manifest_keys(CLUSTERCTL)
-        for recorded in SURFACES.values():
-            self.assertEqual(surface.changed_values(recorded["manifest_keys"], keys), [])
-        recorded_keys = {key for recorded in SURFACES.values() for key in recorded.get("schema_keys", [])}
-        self.assertEqual(recorded_keys - set(surface.schema_keys(CLUSTERCTL)), set())
+        self.assertEqual(surface.changed_values(SURFACE["manifest_keys"], keys), [])
+        self.assertEqual(set(SURFACE["schema_keys"]) - set(surface.schema_keys(CLUSTERCTL)), set())
 
     def test_a_missing_key_and_a_changed_type_are_detected(self):
         recorded = surface.key_types([{"gone": 1, "list": [{"port": 1}], "error": None}])
@@ -56,11 +53,10 @@ class JsonKeysAndExitCodes(unittest.TestCase):
     def test_every_command_keeps_them(self):
         with CompatCluster() as cluster:
             steps = surface.Session(cluster).run()
-        for release, recording in SURFACES.items():
-            for name, recorded in recording["steps"].items():
-                with self.subTest(name, release=release):
-                    self.assertEqual(steps[name]["exit"], recorded["exit"])
-                    self.assertEqual(surface.broken_keys(recorded["keys"], steps[name]["keys"]), [])
+        for name, recorded in SURFACE["steps"].items():
+            with self.subTest(name):
+                self.assertEqual(steps[name]["exit"], recorded["exit"])
+                self.assertEqual(surface.broken_keys(recorded["keys"], steps[name]["keys"]), [])
 
 
 @needs_hosts

@@ -58,7 +58,7 @@ class Install(ShimTest):
         self.assertTrue(info["running"])
         self.assertEqual((info["cluster"], info["host"]), ("demo", "host1"))
         with Client(self.control()) as client:
-            hello = client.ask("hello", protocol=1, client="x")
+            hello = client.ask("hello", protocol=2, client="x")
         self.assertEqual(hello["pid"], info["pid"])
         self.assertEqual(hello["digest"], info["digest"])
         self.assertEqual(len(hello["acceptor"]) > 8, True)
@@ -2223,7 +2223,7 @@ class Output(ShimTest):
         lines = [line.split(" O ")[1] for line in got.decode().splitlines()]
         self.assertEqual(lines, [f"{x} {i}" for x in "abc" for i in range(1, 501)])
         follower.send(CANCEL, number)
-        self.assertEqual(follower.ask("hello", protocol=1, client="x")["protocol"], 1)
+        self.assertEqual(follower.ask("hello", protocol=2, client="x")["protocol"], 2)
 
     def test_a_reader_that_does_not_read_costs_little_and_blocks_nobody(self):
         script = b"#!/bin/sh\nexec yes 0123456789012345678901234567890123456789\n"
@@ -2234,7 +2234,7 @@ class Output(ShimTest):
         with open(f"/proc/{self.shim_pid()}/statm") as f:
             resident = int(f.read().split()[1]) * os.sysconf("SC_PAGESIZE")
         self.assertLess(resident, 64 << 20)
-        self.client.ask("hello", protocol=1, client="x")
+        self.client.ask("hello", protocol=2, client="x")
 
     def test_odd_output(self):
         script = (b"#!/bin/sh\nprintf 'no newline'\nprintf '\\377\\000\\001bin\\n' >&2\n"
@@ -2296,13 +2296,6 @@ class Acceptor(ShimTest):
         self.assertIn("1.log", reply["why"])
         self.assertIn("1.log", client.ask("hello", protocol=2, client="test")["registry_problem"])
         self.assertIn("1.log", client.ask("doctor")["registry_problem"])
-
-    def test_clients_that_knew_one_acceptor_are_told_to_be_replaced(self):
-        self.install()
-        client = self.connect()
-        client.ask("hello", protocol=1, client="old")
-        with self.assertRaisesRegex(Exception, "newer"):
-            client.ask("register-write", key="lock/x", expected=0, value={"a": 1})
 
     def test_many_requests_at_once_share_a_sync_and_are_all_answered(self):
         self.install()
@@ -2376,7 +2369,7 @@ class Naming(ShimTest):
             except ConnectionError:
                 pass
             s.close()
-        self.assertEqual(self.client.ask("hello", protocol=1, client="x")["protocol"], 1)
+        self.assertEqual(self.client.ask("hello", protocol=2, client="x")["protocol"], 2)
 
     def test_a_line_that_cannot_be_taken_gets_a_plain_reason(self):
         long = b'{"resolve":"' + b"s" * 5000 + b'"}'
@@ -2465,10 +2458,7 @@ class Hostile(ShimTest):
             client.send(REQUEST, number, payload)
             with self.assertRaises(ShimError, msg=payload[:60]):
                 client.finish(number)
-        self.assertEqual(client.ask("hello", protocol=1, client="x")["protocol"], 1)
-        with self.assertRaises(ShimError) as caught:
-            client.ask("hello", protocol=0, client="0.0")
-        self.assertIn("newer clusterctl", caught.exception.message)
+        self.assertEqual(client.ask("hello", protocol=2, client="x")["protocol"], 2)
 
     def test_random_bytes(self):
         rng = random.Random(3)
@@ -2486,7 +2476,7 @@ class Hostile(ShimTest):
         client = self.connect()
         with open(f"/proc/{self.shim_pid()}/statm") as f:
             self.assertLess(int(f.read().split()[1]) * os.sysconf("SC_PAGESIZE"), 64 << 20)
-        self.assertEqual(client.ask("hello", protocol=1, client="x")["protocol"], 1)
+        self.assertEqual(client.ask("hello", protocol=2, client="x")["protocol"], 2)
 
     def resident(self):
         with open(f"/proc/{self.shim_pid()}/statm") as f:

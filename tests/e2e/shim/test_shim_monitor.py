@@ -49,7 +49,6 @@ class Watch(MonitorTest):
         first = self.open_watch()
         hello = self.client.ask("hello", protocol=2, client="test")
         self.assertTrue(hello["watched"])
-        self.assertLessEqual({"watch", "run", "stored-secrets", "data-copy"}, set(hello["features"]))
         self.assertEqual((first["complete"], first["boot_id"], first["names"]), (True, hello["boot_id"], {"svc": 4}))
         self.assertEqual([(i["state"], i["pid"], "rss" in i) for i in first["instances"]], [("ready", pid, False)])
         self.assertLess(first["sample"]["memory_used"], first["sample"]["memory_total"])
@@ -72,12 +71,16 @@ class Watch(MonitorTest):
         self.watcher.send(CANCEL, self.watch)
         wait_until(lambda: "watched" not in self.client.ask("hello", protocol=2, client="test"))
 
-    def test_a_question_reaches_only_a_master_that_takes_questions(self):
-        self.open_watch()
+    def test_only_the_masters_of_an_older_release_get_a_list_of_features(self):
+        features = self.client.ask("hello", protocol=2, client="0.11.0")["features"]
+        self.assertLessEqual({"watch", "user: auto"}, set(features))
+        self.assertNotIn("features", self.client.ask("hello", protocol=2, client="0.12.0"))
+
+    def test_a_question_reaches_a_master_that_watches(self):
         with self.assertRaisesRegex(ShimError, "no master takes questions"):
             self.client.ask("ask-leader", id="a", cluster_digest="d")
 
-        self.open_watch(takes_questions=True)
+        self.open_watch()
         with self.assertRaisesRegex(ShimError, "no leader has answered"):
             self.client.ask("ask-leader", id="b", cluster_digest="d", services=["svc"])
         self.assertEqual(self.await_item(lambda i: "questions" in i)["questions"],
@@ -97,7 +100,8 @@ class Watch(MonitorTest):
         self.assertIn("starting", [i["state"] for item in self.seen for i in item["instances"]])
         while not any(event.get("alert") == "crash" for item in self.seen for event in item["events"]):
             self.next_item()
-        self.assertNotIn("last_lines", json.dumps(self.seen))
+        with_lines = [event for item in self.seen for event in item["events"] if "last_lines" in json.dumps(event)]
+        self.assertEqual([event.get("alert") for event in with_lines], ["crash"])
 
     def test_a_watch_that_is_not_read_is_ended(self):
         self.open_watch()

@@ -31,7 +31,7 @@ class Reach(ShimTest):
         # This connection fills the accept queue, so the kernel drops further SYNs.
         self.addCleanup(socket.create_connection(("127.0.0.1", silent)).close)
         pending = self.client.begin("reach", address="127.0.0.1", ports=[silent])
-        hello = self.client.begin("hello", protocol=1, client="test")
+        hello = self.client.begin("hello", protocol=2, client="test")
         self.assertEqual(self.client.read_frame()[1], hello)
         self.assertEqual(self.client.finish(pending)[0], {})
 
@@ -42,7 +42,7 @@ class Reach(ShimTest):
                 self.client.ask("reach", address=address, ports=ports)
 
     def test_hello_reports_a_missing_boot_hook(self):
-        self.assertIn("bootstrap could not", self.client.ask("hello", protocol=1, client="test")["boot_hook_problem"])
+        self.assertIn("bootstrap could not", self.client.ask("hello", protocol=2, client="test")["boot_hook_problem"])
 
 
 if __name__ == "__main__":

@@ -87,8 +87,6 @@ upgrade: {{{self.story.upgrade}, observe: 1s, drain: 1s}}
 
     def set_up(self):
         self.c.append("cluster.yaml", 'registry: {hosts: [host1]}\ngroups: {workers: "host[2-5]"}\n')
-        for host in (1, *WORKERS):
-            self.c.bed.ask("upgrade-shim", host=host)
         self.write_manifest(self.story.count)
         for version in ("0", "1", "2", "3", "3bad"):
             self.c.release("api", version)

@@ -223,7 +223,7 @@ class ShimTest(unittest.TestCase):
 
     def connect(self, timeout=30):
         client = Client(self.control(), timeout)
-        client.ask("hello", protocol=1, client="test")
+        client.ask("hello", protocol=2, client="test")
         self.clients.append(client)
         return client
 
@@ -260,7 +260,7 @@ class ShimTest(unittest.TestCase):
     def answers(self):
         try:
             with Client(self.control(), 5) as client:
-                return client.ask("hello", protocol=1, client="x")
+                return client.ask("hello", protocol=2, client="x")
         except (ShimError, EOFError, OSError):
             return None
 

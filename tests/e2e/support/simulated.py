@@ -261,9 +261,7 @@ class Scenarios(ClusterTest):
 
 
 class SimulatedFaults(ClusterTest):
-    """Tests whose faults only simulated hosts have. They never run on test hosts. Each shim is the current one."""
+    """Tests whose faults only simulated hosts have. They never run on test hosts."""
 
     def setUp(self):
         self.c = self.enterContext(SimCluster(self.HOSTS))
-        for host in range(1, self.HOSTS + 1):
-            self.c.bed.ask("upgrade-shim", host=host)

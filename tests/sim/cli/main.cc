@@ -11,8 +11,6 @@
 #include <nlohmann/json.hpp>
 
 #include "base/file.h"
-#include "protocol/features.h"
-#include "protocol/runs.h"
 #include "sim/cli/scheduler.h"
 #include "sim/ops/serving_sweep.h"
 
@@ -131,17 +129,10 @@ class Driver {
       fillDisk(host);
     else if (what == "break-disk")
       host.bad_disk = true;
-    else if (what == "upgrade-shim")
-      upgradeShim(host);
     else if (what == "kill-process")
       killProcess(host, request.at("pid"));
     else
       throw std::invalid_argument("unknown request: " + what);
-  }
-
-  static void upgradeShim(FakeHost& host) {
-    host.features = currentFeatures();
-    host.features.emplace_back(protocol::kRunFeature);
   }
 
   void killProcess(FakeHost& host, int pid) const {

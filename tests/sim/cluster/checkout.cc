@@ -38,7 +38,6 @@ World makeBasicWorld() {
   World world(kClusterHosts,
               "keep_releases: 1\nsecrets: {token: {env: SIM_TOKEN0}}\nvars: {color: color0}\n");
   world.editFile("cluster.yaml", "groups: {", "groups: {back: \"host[3-5]\", ");
-  for (auto& [name, host] : world.hosts) host.features = currentFeatures();
   world.putService("web", "{group: back, count: 2}",
                    std::string("failover: {after: 4s}\n") + kUsesValues);
   putDependent(world, "front", "{hosts: [host1, host4]}", "web", "restart");
@@ -52,12 +51,9 @@ World makeBasicWorld() {
                 "schedule: \"30 2 * * *\"\n");
   if (releasesAreImages()) {
     world.editFile("services/job.yaml", "30 2 * * *", "@deploy");
-    for (auto& [name, host] : world.hosts) host.features.emplace_back(protocol::kRunFeature);
   }
   if (hostsMayHang()) {
     world.editFile("services/web.yaml", "{tcp: main}", "{http: \"main:/\"}");
-    for (auto& [name, host] : world.hosts)
-      host.features.emplace_back(protocol::kEndpointProbeFeature);
   }
   if (webHasHealthRules()) {
     world.editFile("services/web.yaml", "{tcp: main}", "{tcp: main, interval: 1s}");
@@ -72,7 +68,6 @@ World makeBasicWorld() {
   }
   if (databaseHasBackups() && !clusterHasReplicaSet()) {
     world.editFile("services/db.yaml", "\nrun:", "\nhooks: {pre_deploy: [bin/server]}\nrun:");
-    for (auto& [name, host] : world.hosts) host.features.emplace_back(protocol::kRunFeature);
   }
   for (const char* service : {"web", "front", "db", "job"}) deployFirstVersion(world, service);
   if (clusterHasReplicaSet()) {
@@ -86,8 +81,6 @@ World makeBasicWorld() {
 }
 
 World withShop(World world) {
-  for (auto& [name, host] : world.hosts)
-    host.features.insert(host.features.end(), {protocol::kRunFeature, protocol::kIngressFeature});
   world.editFile("cluster.yaml", "vars:", "ingress: {hosts: host2}\nvars:");
   ::setenv("SIM_STAFF", fmt::format("staff:$2y$05${:a<53}", "").c_str(), 1);
   world.editFile("cluster.yaml", "secrets: {", "secrets: {staff: {env: SIM_STAFF}, ");

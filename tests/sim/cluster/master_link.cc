@@ -170,7 +170,7 @@ class MasterLink final : public ssh::Stream {
     if (op != opOf<protocol::WatchRequest>()) return reply(frame.id, handle(request));
     watch_ = frame.id;
     host_.watched = true;
-    host_.gets_turns |= protocol::decode<protocol::WatchRequest>(request).value().gives_turns;
+    host_.gets_turns = true;
     host_.watchers[master_] = [this, alive = std::weak_ptr(alive_)](const auto& question) {
       if (alive.expired()) return;
       later(kLinkLatency, [this, question] {

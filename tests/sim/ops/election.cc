@@ -65,7 +65,6 @@ std::string hostOfPrimary(const World& world, const std::string& service) {
 
 void putReplicaSet(World& world, const std::string& service, const std::string& place,
                    const std::string& more) {
-  for (auto& [name, host] : world.hosts) host.features = currentFeatures();
   world.putFile("services/" + service + ".yaml",
                 fmt::format("service: {}\nplace: {}\nrun: [bin/server]\nports: {{main: auto}}\n"
                             "stateful: true\nprimary: {{http: \"main:/primary\"}}\n"

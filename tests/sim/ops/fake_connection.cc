@@ -67,7 +67,6 @@ FakeConnection::FakeConnection(FakeHost& fake, const Inventory& inventory,
   hello.host = fake.name;
   hello.user = "root";
   hello.boot_hook_problem = fake.boot_hook_problem;
-  hello.features = fake.features;
   hello.watched = fake.watched;
   shim = std::make_unique<ops::ShimClient>(std::move(stream), fake.name);
 }

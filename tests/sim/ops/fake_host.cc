@@ -10,7 +10,6 @@
 #include "protocol/containers.h"
 #include "protocol/data_copy.h"
 #include "protocol/diagnostics.h"
-#include "protocol/features.h"
 #include "protocol/file_list.h"
 #include "protocol/frame.h"
 #include "protocol/host_room.h"
@@ -42,14 +41,13 @@ class Handler {
                 RestartRequest, ReconfigureRequest, SignalRequest, ForgetRequest, FenceRequest,
                 PushRequest, SpecPutRequest, SpecGetRequest, HooksRequest, ViewsRequest,
                 SettingsRequest, StaleViewsRequest, PortsRequest, ReachRequest, SecretsPutRequest,
-                SecretsGetRequest, SecretsRemoveRequest, NatRequest, RecheckRequest>(op, json) ||
-        (!host_.features.empty() &&
-         tryEach<ReleasesRequest, ReleaseShowRequest, ReleaseReadRequest, ReleaseRemoveRequest,
-                 OfferRequest, UnstagedRequest, DataInfoRequest, DataReadRequest, DataWriteRequest,
-                 DataCommitRequest, BackupRequest, LineageRequest, LoadRequest, SnapshotsRequest,
-                 RestoreRequest, PrepareRestoreRequest, RevertRestoreRequest, RunRequest,
-                 RunAwaitRequest, IngressRequest, IngressPutRequest, ImageShareRequest,
-                 ImagePinRequest, SpecsTrimRequest, LayerFilesRequest>(op, json));
+                SecretsGetRequest, SecretsRemoveRequest, NatRequest, RecheckRequest,
+                ReleasesRequest, ReleaseShowRequest, ReleaseReadRequest, ReleaseRemoveRequest,
+                OfferRequest, UnstagedRequest, DataInfoRequest, DataReadRequest, DataWriteRequest,
+                DataCommitRequest, BackupRequest, LineageRequest, LoadRequest, SnapshotsRequest,
+                RestoreRequest, PrepareRestoreRequest, RevertRestoreRequest, RunRequest,
+                RunAwaitRequest, IngressRequest, IngressPutRequest, ImageShareRequest,
+                ImagePinRequest, SpecsTrimRequest, LayerFilesRequest>(op, json);
     if (!known) answer_.reply = encodeError({Code::kBadInput, "the fake shim does not know " + op});
     host_.followOwners(now_, programs_);
     return std::move(answer_);
@@ -436,7 +434,7 @@ class Handler {
         .secrets = secrets,
         .has_proxy = !host_.statuses(kIngressService).empty(),
         .problem = "",
-        .format = kNewestTableFormat,
+        .format = kIngressTableFormat,
         .http2 = host_.ingress_listener.http2,
         .has_default_certificate = !host_.ingress_listener.default_certificate.empty()};
   }
@@ -722,8 +720,7 @@ std::vector<InstanceStatus> FakeHost::statuses(const std::string& service) const
       if (generation.last_exit) status.last_exit = *generation.last_exit;
       if (generation.pid == 0 && !stopped) status.note = generation.problem;
       if (current && stopped && instance.held) status.note = "stopped by " + instance.held_by;
-      if (current && stopped && instance.held && !features.empty())
-        status.stopped_by = instance.held_by;
+      if (current && stopped && instance.held) status.stopped_by = instance.held_by;
       status.stateful = generation.spec->stateful;
       status.data_of = generation.spec->data_of;
       status.awaits_owner = status.is_requested = generation.is_parked && generation.up;
@@ -818,14 +815,6 @@ std::string Answer::frames(uint32_t id) const {
   std::string all = data.empty() ? "" : encodeFrame(FrameKind::kData, id, data);
   for (const std::string& item : items) all += encodeFrame(FrameKind::kItem, id, item);
   return all + encodeFrame(FrameKind::kReply, id, reply);
-}
-
-std::vector<std::string> currentFeatures() {
-  std::vector<std::string> features = supervisorFeatures();
-  features.insert(features.end(),
-                  {kWatchFeature, kSecretsFeature, kDataCopyFeature, kHandoverFeature,
-                   kNamesPatchFeature, kLayerFilesFeature, kRecheckFeature, kConsulFeature});
-  return features;
 }
 
 bool changesInstances(const std::string& op) {

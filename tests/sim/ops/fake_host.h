@@ -172,7 +172,6 @@ struct FakeHost {
   uint64_t disk_free = uint64_t{50} << 30;   // as it is reported, whatever `disk_full` says
   std::set<std::string> refused_by_primary;  // services whose member here cannot replicate
   std::string boot_hook_problem;
-  std::vector<std::string> features;
   bool watched = false;                   // by a master
   bool gets_turns = false;                // from that master
   WallTime confirm_by = WallTime::max();  // then it starts what waits for the leader
@@ -234,9 +233,6 @@ struct FakeHost {
   int next_port = 0;  // offset in the pool
   int next_pid = 100;
 };
-
-// What the current shim lists, except `run` and `ingress`, which fake hosts only pretend.
-std::vector<std::string> currentFeatures();
 
 // Whether a request with this "op" can start, stop, signal or rewrite an instance.
 bool changesInstances(const std::string& op);

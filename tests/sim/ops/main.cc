@@ -180,7 +180,6 @@ int catchMutants() {
 int serveShim() {
   FakeHost host;
   host.name = "host1";
-  host.features = currentFeatures();
   for (std::string line; std::getline(std::cin, line);) {
     const Answer answer = host.handle(Json::parse(line), SystemClock().wall(), behaviorByName);
     std::cout << fmt::format(R"({{"items":[{}],"reply":{}}})", fmt::join(answer.items, ","),

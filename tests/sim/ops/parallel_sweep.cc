@@ -28,7 +28,6 @@ std::vector<Names> conflictingSets() { return {{"left", "right", "front"}, {"bas
 
 World fleetOfServices() {
   World world(4, "vars: {level: one}\n");
-  for (auto& [name, host] : world.hosts) host.features = currentFeatures();
   world.programs = [](const protocol::GenerationSpec& spec, const std::string& host) {
     Program program = behaviorByName(spec, host);
     program.startup = Millis(400) * std::ssize(spec.service);

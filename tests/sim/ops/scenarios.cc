@@ -84,7 +84,6 @@ World withDependent(const std::string& on_change) {
 
 World withGuests(const std::string& host) {
   World world(3, "backups: {repository: /b, env: {RESTIC_PASSWORD_FILE: /p}}\n");
-  for (auto& [name, one] : world.hosts) one.features = currentFeatures();
   const std::string keys =
       "stateful: true\ndata_of: web\nbackup: {dump: [bin/server], load: [bin/server]}\n"
       "processes: {jobs: {place: {count: 2}}, web: {}}\n";
@@ -125,7 +124,6 @@ std::vector<Scenario> scenarios() {
   const World movable = withMovable();
   const World scaled = after(movable, scale("mov", 3));
   World listed = withDependent("restart");
-  for (auto& [name, one] : listed.hosts) one.features = currentFeatures();
   const Goal listed_at_1 = {{"svc", {"host1 1", "host2 1"}}, {"front", {"host2 1", "host3 1"}}};
   const World taken_out = after(listed, drainInstance("svc/1"));
   World removed = base;

@@ -59,7 +59,6 @@ void recover(World& world) {
 
 void putReplicated(World& world, const std::string& place, const std::string& port,
                    const std::string& upgrade) {
-  for (auto& [name, host] : world.hosts) host.features = currentFeatures();
   world.putFile("services/svc.yaml",
                 fmt::format("service: svc\nplace: {}\nrun: [bin/server]\nports: {{main: {}}}\n"
                             "health: {{ready: {{tcp: main, interval: 2s}}, start_timeout: 20s}}\n"

@@ -3,7 +3,6 @@
 
 #include "inventory_fixture.h"
 #include "marked_problem.h"
-#include "model/reference/key_versions.h"
 #include "model/render/secret_uses.h"
 #include "model/render/webhooks.h"
 
@@ -147,15 +146,13 @@ alerts:
   CHECK(wrong.error().message.find("hunter22") == std::string::npos);
 }
 
-TEST_CASE("control plane: pagers, credentials and heartbeats need masters of 0.11.0") {
+TEST_CASE("control plane: pagers, credentials and heartbeats name their secret") {
   for (const std::string rule : {"on: [problem], webhook: {routing_key: '{{secret.key}}'}",
                                  "on: [problem], webhook: 'https://ops:{{secret.key}}@a.test/'",
                                  "on: [heartbeat], webhook: 'https://a.test/{{secret.key}}'"}) {
     const Inventory inventory =
         clusterWith("secrets: {key: {env: KEY}}\nalerts: [{" + rule + "}]\n");
     CHECK(neededAlertSecrets(inventory).size() == 1);
-    CHECK_FALSE(checkMastersAccept("0.10.0-0123456789ab", versionedUsesOfCluster(inventory)));
-    CHECK(checkMastersAccept("0.11.0-0123456789ab", versionedUsesOfCluster(inventory)));
   }
 }
 

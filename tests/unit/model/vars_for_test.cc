@@ -3,7 +3,6 @@
 #include "model/config/spec.h"
 #include "model/config/spec_difference.h"
 #include "model/parse/flatten.h"
-#include "model/reference/key_versions.h"
 #include "model/render/render.h"
 #include "model/render/value_uses.h"
 #include "unit/model/inventory_fixture.h"
@@ -166,20 +165,13 @@ TEST_CASE("vars_for: a job needs a grant only for a variable that the inventory 
   CHECK(valuesUsedBy(inventory, rpcOf(inventory)).names == ValueNames{"vars.site"});
 }
 
-TEST_CASE("vars_for: an edit is named by its variable, and older masters do not get the key") {
+TEST_CASE("vars_for: an edit is named by its variable") {
   const auto spec_with = [](const std::string& keys) {
     const Inventory inventory = fixture::mustLoad(fixture::kCluster, rpcWith(keys));
     return parseSpec(canonicalSpec(inventory, rpcOf(inventory), Version("1"))).value();
   };
   CHECK(differingSettings(spec_with("vars: {cache: default}\n"), spec_with(kCacheEntries)) ==
         std::vector<std::string>{"vars_for.cache"});
-  for (const std::string& manifest :
-       {rpcWith(kCacheEntries), rpcWith("", "{{root | xml}}"), rpcWith("", "{{root | json}}")}) {
-    const Inventory inventory = fixture::mustLoad(fixture::kCluster, manifest);
-    const VersionedUses uses = versionedUsesOf(inventory, rpcOf(inventory));
-    CHECK_FALSE(checkMastersAccept("0.8.0-abc", uses));
-    CHECK(checkMastersAccept("0.9.0-abc", uses));
-  }
 }
 
 TEST_CASE("the filter xml refuses what XML cannot hold, without showing the value") {

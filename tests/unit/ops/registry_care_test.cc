@@ -116,12 +116,9 @@ TEST_CASE("members that join and leave are told apart while they change") {
 TEST_CASE("who holds an instance down is known by what its host says") {
   protocol::InstanceStatus status = statusOf(protocol::InstanceState::kStopped, 21000);
   status.current = true;
-  status.note = "stopped by alice@ws1";
-  CHECK(heldBy(status)->by == "alice@ws1");
-  CHECK_FALSE(isStartedByHand(status));
-  status.note = "any text";
   status.stopped_by = "bob@ws2";
-  CHECK(heldBy(status)->by == "bob@ws2");
+  CHECK(heldBy(status).value().by == "bob@ws2");
+  CHECK_FALSE(isStartedByHand(status));
   status.stopped_by.clear();
   status.note = "backoff 3.2 s";
   CHECK_FALSE(heldBy(status));

@@ -33,7 +33,7 @@ PushLedger ledgerAt(uint64_t revision, int count = 100) {
 
 TEST_CASE("a host that is several revisions behind gets their patches in one request") {
   PushLedger ledger = ledgerAt(4);
-  const PushBatch batch = ledger.takeBatch(host1(), true);
+  const PushBatch batch = ledger.takeBatch(host1());
   REQUIRE(batch.is_patch);
   const auto patched = protocol::applyPatches(batch.patchRequest().services.at(0), 1,
                                               listAt("web", 1).whole().endpoints.text);
@@ -41,37 +41,36 @@ TEST_CASE("a host that is several revisions behind gets their patches in one req
 
   ledger.offer(listAt("web", 5));
   CHECK(ledger.hostsToCheck().empty());
-  CHECK(ledger.takeBatch(host1(), true).items.empty());
+  CHECK(ledger.takeBatch(host1()).items.empty());
   ledger.noteReply(host1(), batch, Names());
-  const PushBatch next = ledger.takeBatch(host1(), true);
+  const PushBatch next = ledger.takeBatch(host1());
   CHECK(next.patchRequest().services.at(0).patches.size() == 1);
   ledger.noteReply(host1(), next, Names());
-  CHECK(ledger.takeBatch(host1(), true).items.empty());
+  CHECK(ledger.takeBatch(host1()).items.empty());
   CHECK(ledger.hostsToCheck().empty());
 }
 
 TEST_CASE("a host gets the whole list where patches cannot help") {
-  const auto getsWhole = [](PushLedger ledger, bool can_patch) {
-    const PushBatch batch = ledger.takeBatch(host1(), can_patch);
+  const auto getsWhole = [](PushLedger ledger) {
+    const PushBatch batch = ledger.takeBatch(host1());
     return !batch.is_patch && batch.wholeRequest().services.size() == 1;
   };
-  CHECK_FALSE(getsWhole(ledgerAt(2), true));
-  CHECK(getsWhole(ledgerAt(2), false));
-  CHECK(getsWhole(ledgerAt(2, 5), true));
-  CHECK(getsWhole(ledgerAt(40), true));
+  CHECK_FALSE(getsWhole(ledgerAt(2)));
+  CHECK(getsWhole(ledgerAt(2, 5)));
+  CHECK(getsWhole(ledgerAt(40)));
   for (const auto& reply : {std::optional(Names{"web"}), std::optional<Names>()}) {
     PushLedger ledger = ledgerAt(2);
-    ledger.noteReply(host1(), ledger.takeBatch(host1(), true), reply);
-    CHECK(getsWhole(ledger, true));
+    ledger.noteReply(host1(), ledger.takeBatch(host1()), reply);
+    CHECK(getsWhole(ledger));
   }
 }
 
 TEST_CASE("a service that keeps changing does not starve the others") {
   PushLedger ledger = ledgerAt(2);
   ledger.offer(listAt("new", 1));
-  ledger.noteReply(host1(), ledger.takeBatch(host1(), true), Names());
+  ledger.noteReply(host1(), ledger.takeBatch(host1()), Names());
   ledger.offer(listAt("web", 3));
-  CHECK(ledger.takeBatch(host1(), true).wholeRequest().services.at(0).service == "new");
+  CHECK(ledger.takeBatch(host1()).wholeRequest().services.at(0).service == "new");
 }
 
 TEST_CASE("a host's report of a newer revision names the service to read again") {
@@ -81,7 +80,7 @@ TEST_CASE("a host's report of a newer revision names the service to read again")
   ledger.offer(listAt("web", 3));
   ledger.offer(listAt("web", 2));
   CHECK(ledger.revisionOf("web") == 3);
-  CHECK(ledger.takeBatch(host1(), true).items.empty());
+  CHECK(ledger.takeBatch(host1()).items.empty());
 }
 
 }  // namespace

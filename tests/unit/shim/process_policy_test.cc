@@ -1,6 +1,5 @@
 #include <nlohmann/json.hpp>
 
-#include "protocol/features.h"
 #include "shim/decide/backoff.h"
 #include "shim/decide/redaction.h"
 #include "shim/os/interpreter.h"
@@ -78,20 +77,6 @@ TEST_CASE("policy: a missing interpreter or loader is named") {
   CHECK(describe_program(binary) == "");
   binary.replace(binary.find("/ld-"), 4, "/no-");
   CHECK(describe_program(binary).find("/no-") != std::string::npos);
-}
-
-TEST_CASE("policy: a spec needs exactly the features that it uses") {
-  protocol::GenerationSpec spec = minimalGeneration();
-  CHECK(protocol::requiredFeatures(spec).empty());
-  spec.stateful = true;
-  spec.reload_signal = 12;
-  const auto required = protocol::requiredFeatures(spec);
-  CHECK(required == std::vector<std::string>{"reload", "stateful"});
-  protocol::HelloReply hello;
-  CHECK(protocol::missingFeatures(hello, required) == required);
-  hello.features = protocol::supervisorFeatures();
-  CHECK(protocol::missingFeatures(hello, required).empty());
-  CHECK(protocol::decode<protocol::GenerationSpec>(protocol::encode(spec)).value() == spec);
 }
 
 TEST_CASE("policy: wrong commands, paths and ports in a spec are rejected") {

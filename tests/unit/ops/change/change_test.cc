@@ -11,14 +11,7 @@
 namespace cctl::opsim {
 namespace {
 
-World changeWorld(int hosts = 3, const std::string& more = "") {
-  World world(hosts, more);
-  for (auto& [name, host] : world.hosts) {
-    host.features = currentFeatures();
-    host.features.insert(host.features.end(), {protocol::kRunFeature, protocol::kIngressFeature});
-  }
-  return world;
-}
+World changeWorld(int hosts = 3, const std::string& more = "") { return World(hosts, more); }
 
 Command applyVersion(const std::vector<std::string>& services, const std::string& version) {
   return applyWith([&](ops::ApplyRequest& request) {

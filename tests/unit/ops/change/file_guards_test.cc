@@ -10,7 +10,6 @@ namespace {
 // Two services with `shared` paths, which the inventory moves from host1 to host2.
 struct MovedUploads {
   MovedUploads() {
-    for (auto& [name, host] : world.hosts) host.features = currentFeatures();
     for (const char* name : {"blog", "shop"}) {
       world.putService(name, "{hosts: [host1]}", "shared: [uploads, log]\n");
       mustRun(world, deploy(name, "1"));

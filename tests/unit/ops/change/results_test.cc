@@ -12,7 +12,6 @@ namespace {
 World worldWithToken() {
   ::setenv("RESULTS_TOKEN", "first-token", 1);
   World world(3, "secrets: {token: {env: RESULTS_TOKEN}}\n");
-  for (auto& [name, host] : world.hosts) host.features = currentFeatures();
   world.putService("web", "{group: all, count: 2}", "env: {TOKEN: \"{{secret.token}}\"}\n");
   mustRun(world, deploy("web", "1"));
   return world;

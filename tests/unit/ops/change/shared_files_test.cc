@@ -19,7 +19,6 @@ TEST_CASE("shared files: the owner serves at every moment of a deploy that overl
 
 TEST_CASE("shared files: the only instance is published before it is observed") {
   World world;
-  world.host(1).features = currentFeatures();
   world.putService("db", "{hosts: [host1]}", "stateful: true\n");
   world.editFile("services/db.yaml", "observe: 0s, batch: 1, order: start-first",
                  "observe: 1m, batch: 1");

@@ -23,7 +23,6 @@ namespace {
 World teamWorld(const std::string& more = "") {
   ::setenv("TEAM_TOKEN", "first-token", 1);
   World world(3, "secrets: {token: {env: TEAM_TOKEN}}\nvars: {color: red}\n" + more);
-  for (auto& [name, host] : world.hosts) host.features = currentFeatures();
   world.putService("web", "{group: all, count: 2}",
                    "env: {TOKEN: \"{{secret.token}}\", COLOR: \"{{vars.color}}\", MODE: old}\n");
   mustRun(world, deploy("web", "1"));
@@ -314,7 +313,6 @@ TEST_CASE("team: an outdated apply does not stop a stateful instance") {
 
 TEST_CASE("team: apply stores a secret that only a hook uses") {
   World world = teamWorld();
-  for (auto& [name, host] : world.hosts) host.features.emplace_back(protocol::kRunFeature);
   world.putService("api", "{hosts: [host1]}",
                    "hooks: {pre_deploy: [bin/server, \"{{secret.token}}\"]}\n");
   mustRun(world, deploy("api", "1"));

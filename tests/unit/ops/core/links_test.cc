@@ -5,7 +5,6 @@
 
 #include "ops/core/difference.h"
 #include "ops/core/render.h"
-#include "protocol/features.h"
 #include "sim/ops/process.h"
 #include "unit/model/inventory_fixture.h"
 
@@ -51,21 +50,10 @@ struct LinkedApp {
   GenerationRequestInput input;
 };
 
-TEST_CASE("a shim is asked in advance for every feature that the generation needs") {
-  const LinkedApp app("{service: db, wait_if_stopped: false}", "{sql: auto}",
-                      "workdir: /srv\nhealth: {ready: {exec: [/bin/true], interval: 5s}}\n");
-  const std::vector<std::string> needed = featuresOf(app.inventory, *app.input.manifest);
-  CHECK(needed == protocol::requiredFeatures(app.running()));
-  CHECK(needed == std::vector<std::string>{"connect", protocol::kStoppedLinkFeature,
-                                           "health.ready.interval", "workdir"});
-}
-
 TEST_CASE("links: new endpoints change nothing that the program sees") {
   LinkedApp app;
   const protocol::GenerationSpec running = app.running();
   CHECK(running.env.at("DB") == "127.0.0.1:21500");
-  CHECK(protocol::requiredFeatures(running) == std::vector<std::string>{"connect"});
-  CHECK(featuresOf(app.inventory, *app.input.manifest) == std::vector<std::string>{"connect"});
 
   app.publish("sql");
   CHECK(compareWithToday(app.host, app.input, running).value().empty());

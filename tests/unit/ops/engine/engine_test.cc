@@ -153,9 +153,8 @@ TEST_CASE("engine: a change to a large service reaches the hosts as a patch") {
     REQUIRE(run(world, restart("svc/0"), options).done());
     return bytes;
   };
-  const size_t whole = pushedByRestart();
-  for (int host = 1; host <= 10; ++host) world.host(host).features = {protocol::kNamesPatchFeature};
-  CHECK(pushedByRestart() < whole / 20);
+  const size_t list_for_all = world.host(1).names.at("svc").endpoints.text.size() * 10;
+  CHECK(pushedByRestart() < list_for_all / 10);
 
   // The patch does not fit this list, so the host must get the whole one.
   std::string& list = world.host(3).names.at("svc").endpoints.text;

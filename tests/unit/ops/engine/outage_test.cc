@@ -150,7 +150,6 @@ TEST_CASE("outage: a refused hotfix is not the change that a rollback undoes") {
 
 TEST_CASE("outage: a lower count removes what does not serve, but never a shard") {
   World world;
-  for (auto& [name, host] : world.hosts) host.features = currentFeatures();
   world.putService("svc", "{group: everywhere, count: 3}",
                    "vars: {shard: none}\nvars_for: [{instances: [0], vars: {shard: a}}]\nenv: "
                    "{SHARD: \"{{vars.shard}}\"}\n");
@@ -180,7 +179,6 @@ TEST_CASE("outage: a scale keeps what is ready, and places the rest on other hos
 
 TEST_CASE("outage: a deploy does not restart a dependent service below its minimum") {
   World world;
-  for (auto& [name, host] : world.hosts) host.features = currentFeatures();
   world.putService("db", "{hosts: [host1]}");
   world.putService("svc", "{hosts: [host2, host3]}",
                    "depends_on: [db]\non_change: {db: restart}\nenv: {DB: "

@@ -18,10 +18,6 @@ struct DrainExample {
 
 World worldWithLastingClient(const DrainExample& example) {
   World world(2, "ingress: {hosts: host1}\n");
-  for (auto& [name, host] : world.hosts) {
-    host.features = currentFeatures();
-    host.features.emplace_back(protocol::kIngressFeature);
-  }
   world.putService("web", "{hosts: [" + example.hosts + "]}", "route: {host: web.example.com}\n");
   world.editFile("services/web.yaml", "order: start-first, drain: 1s", example.upgrade);
   mustRun(world, deploy(kIngressService, kSystemVersion));

@@ -122,23 +122,7 @@ TEST_CASE("ingress: only a site that served HTTP keeps doing so until its certif
   CHECK(ingressTableOf(record).routes[0].https);
 }
 
-TEST_CASE("ingress: a password needs the new formats, and an old shim does not serve its site") {
-  test::MemoryRegisters registers;
-  for (const int format : {1, 2, 1}) {
-    const auto record = editIngressRecord(registers, [&](IngressRecord& stored) {
-      stored.routes = {
-          kShop,
-          {.host = "shop.test", .path = "/admin", .auth_secret = format == 2 ? "staff" : ""}};
-      return Result<void>();
-    });
-    const protocol::IngressTable table = ingressTableOf(record.value());
-    CHECK(Json::parse(registers.read("ingress")->value.text)["format"] == format);
-    CHECK(formatOfTable(table) == format);
-    CHECK(tableInFormat(table, 1).routes.empty() == (format == 2));
-  }
-}
-
-TEST_CASE("ingress: wildcards and the masters' route never use HTTP, and reach no older shim") {
+TEST_CASE("ingress: wildcards and the masters' route never use HTTP") {
   for (const HttpRoute& route :
        {HttpRoute{"*.shop.test"}, HttpRoute{.host = "ops.test", .master = "127.0.0.1:8470"}}) {
     test::MemoryRegisters registers;
@@ -147,15 +131,12 @@ TEST_CASE("ingress: wildcards and the masters' route never use HTTP, and reach n
       stored.plain = {route.host};
       return Result<void>();
     }));
-    CHECK(Json::parse(registers.read("ingress")->value.text)["format"] == 3);
     const protocol::IngressTable table = ingressTableOf(readIngressRecord(registers).value());
-    CHECK(formatOfTable(table) == 3);
     CHECK(table.routes.at(1).https);
-    CHECK(tableInFormat(table, 2).routes == std::vector{table.routes.at(0)});
   }
 }
 
-TEST_CASE("ingress: an IP address gets no certificate and no redirect, and reaches no older shim") {
+TEST_CASE("ingress: an IP address gets no certificate and no redirect") {
   for (const char* host : {"192.0.2.7", "[2001:db8::7]"}) {
     test::MemoryRegisters registers;
     const WallTime now{std::chrono::hours(1)};
@@ -169,9 +150,7 @@ TEST_CASE("ingress: an IP address gets no certificate and no redirect, and reach
     CHECK(dueCertificates(record, now).empty());
     CHECK(urlOf(record, record.routes.at(1)) == fmt::format("http://{}/", host));
     const protocol::IngressTable table = ingressTableOf(record);
-    CHECK(formatOfTable(table) == 4);
     CHECK_FALSE(table.routes.at(1).https);
-    CHECK(tableInFormat(table, 3).routes == std::vector{table.routes.at(0)});
   }
 }
 

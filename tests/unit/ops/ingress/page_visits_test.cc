@@ -27,12 +27,9 @@ TEST_CASE("pages: only an answer that visitors cannot use is a warning") {
 TEST_CASE("pages: a deploy asks the first proxy that works, and succeeds whatever the answer") {
   World world(3, "ingress: {hosts: all}\n");
   for (auto& [name, host] : world.hosts) {
-    host.features = currentFeatures();
-    host.features.emplace_back(protocol::kIngressFeature);
     host.answerWith<protocol::TrafficRequest>(
         [](auto&, const auto&) { return Result<protocol::TrafficReply>(); });
   }
-  for (const int host : {2, 3}) world.host(host).features.emplace_back(protocol::kVisitFeature);
   world.host(2).answerWith<protocol::VisitRequest>(
       [](auto&, const auto&) -> Result<protocol::VisitReply> {
         return fail(Code::kFailed, "the proxy does not run");

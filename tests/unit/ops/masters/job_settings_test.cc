@@ -23,7 +23,6 @@ constexpr char kJobsToken[] = "TOKEN: \"{{secret.token}}\", ";
 struct JobTeam {
   explicit JobTeam(bool has_installed_masters = true) {
     ::setenv("JOBS_SECRET", "first-token", 1);
-    for (auto& [name, host] : world.hosts) host.features = currentFeatures();
     world.putFile("templates/app", "old\n");
     const std::string config = "config: [{template: app, path: app.conf}]\n";
     world.putService("web", "{group: all, count: 2}",

@@ -31,7 +31,6 @@ TEST_CASE("ownership: a copy that was written after the record makes the owner u
 
 World worldWithDatabase(const std::string& place) {
   World world;
-  for (auto& [name, host] : world.hosts) host.features = currentFeatures();
   world.putService("db", place);
   world.editFile("services/db.yaml", "order: start-first, drain: 1s}",
                  "drain: 1s}\nstateful: true");

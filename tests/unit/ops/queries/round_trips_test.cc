@@ -23,7 +23,6 @@ constexpr size_t kRoundTripsOfLogin = 9;
 World distantWorld(int others, bool are_linked) {
   ::setenv("DISTANT_TOKEN", "some-token", 1);
   World world(3, "secrets: {token: {env: DISTANT_TOKEN}}\n");
-  for (auto& [name, host] : world.hosts) host.features = currentFeatures();
   world.putService("web", "{group: all, count: 3}");
   mustRun(world, deploy("web", "1"));
   for (int i = 0; i < others; ++i) {
@@ -90,9 +89,6 @@ TEST_CASE_FIXTURE(WithImageReleases,
                   "round trips: an image with a route, a migration and a master") {
   World world(1, "keep_releases: 10\ningress: {hosts: host1}\n");
   FakeHost& host = world.host(1);
-  host.features = currentFeatures();
-  host.features.insert(host.features.end(), {protocol::kRunFeature, protocol::kIngressFeature,
-                                             protocol::kVisitFeature, protocol::kListenersFeature});
   host.answerWith<protocol::VisitRequest>([](auto&, const auto&) {
     return Result<protocol::VisitReply>(protocol::VisitReply{{{.status = 200}}});
   });

@@ -118,22 +118,6 @@ TEST_CASE("secrets: output is masked wherever a stream is split") {
   }
 }
 
-TEST_CASE("rendering: a shim without a needed feature is refused by name") {
-  const Inventory inventory =
-      inventoryWithService("place: {hosts: [host1]}\nschedule: '30 2 * * *'\nworkdir: release\n");
-  const std::vector<std::string> needed = featuresOf(inventory, inventory.services.begin()->second);
-  HostConnection host;
-  host.hello.features = {"workdir"};
-  const auto refused = checkFeatures(host, needed);
-  REQUIRE_FALSE(refused);
-  CHECK(refused.error().code == Code::kRefused);
-  CHECK(refused.error().message.find("`schedule`") != std::string::npos);
-  host.hello.features.emplace_back("schedule");
-  CHECK(checkFeatures(host, needed));
-  const Inventory plain = inventoryWithService("place: {hosts: [host1]}\n");
-  CHECK(featuresOf(plain, plain.services.begin()->second).empty());
-}
-
 TEST_CASE("rendering: the process settings of a manifest reach the shim") {
   const auto spec = renderWithToken(
       "workdir: release\nshared: [uploads]\nstateful: true\ncapabilities: [net_bind_service]\n"

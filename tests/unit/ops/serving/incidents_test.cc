@@ -3,7 +3,6 @@
 #include <doctest/doctest.h>
 
 #include "ops/serving/serving.h"
-#include "protocol/features.h"
 #include "sim/ops/invariants.h"
 #include "sim/ops/scenarios.h"
 #include "sim/ops/serving_sweep.h"
@@ -22,7 +21,6 @@ void checkRefused(World& world, const Command& command, const std::string& advic
 
 World withCount(int count, const std::string& more = "") {
   World world;
-  for (auto& [name, host] : world.hosts) host.features = currentFeatures();
   world.putService("svc", fmt::format("{{group: everywhere, count: {}}}", count), more);
   for (const char* version : {"2", "1"}) mustRun(world, deploy("svc", version));
   return world;
@@ -134,7 +132,6 @@ TEST_CASE("incidents: an interruption at any step restores the version before th
   World base = withCount(3);
   SUBCASE("without hooks") {}
   SUBCASE("with hooks") {
-    for (auto& [name, host] : base.hosts) host.features.push_back(protocol::kRunFeature);
     base.editFile("services/svc.yaml", "health: {",
                   "hooks: {pre_deploy: [/bin/sh], post_deploy: [/bin/sh]}\nhealth: {");
   }

@@ -7,7 +7,6 @@ namespace {
 
 World worldOfThreeMembers() {
   World world;
-  for (auto& [name, host] : world.hosts) host.features = currentFeatures();
   world.putService("db", "{hosts: [host1, host2, host3]}");
   world.editFile("services/db.yaml", "order: start-first, drain: 1s}",
                  "drain: 1s}\nstateful: true");
