@@ -23,7 +23,7 @@ from repositories import Repository
 HOSTS = (1, 2, 3)
 OPERATOR_FILES = ("inventory", "releases", "web.plan")
 SKIPPED = re.compile(r"host\d/(run|shim/bin|shim/current|master/id_(ed25519|ecdsa)|"
-                     r"services/clusterctl-master/\d[^/]*)(/|$)")
+                     r"services/clusterctl-(master|consul)/\d[^/]*)(/|$)")
 
 SETTINGS = """\
 vars: {token: not-a-real-secret}
