@@ -94,6 +94,7 @@ struct DataInfoRequest {
   std::string volume{};                // for `in_place`
   bool finds_sqlite = false;           // for `has_sqlite`
   std::vector<std::string> lasting{};  // paths in the data directory, or "."; for `lasting_files`
+  std::vector<std::string> skipped{};  // paths below those whose files do not count
 };
 struct DataInfo {
   bool empty = true;                   // also if there is no data directory

@@ -28,6 +28,9 @@ struct Probe {
   std::vector<int> statuses{};       // for http: the accepted statuses; empty: the default
   std::optional<Millis> timeout{};   // of one readiness attempt; nullopt: the default
   std::optional<Millis> interval{};  // at which a ready instance repeats it; nullopt: never
+  // The manifest has no `interval`. An image's HEALTHCHECK then repeats at its own.
+  bool repeats_by_default = false;
+  bool awaits_listener = false;  // for kNone: the program must listen on one of its TCP ports
   bool operator==(const Probe&) const = default;
 };
 
@@ -38,6 +41,7 @@ struct Liveness {
   Millis interval{1'000};
   Millis timeout{500};  // of one attempt
   int failures = 3;
+  bool is_patient = false;  // `timeout` does not apply; see shim/supervise/patient_liveness.h
   bool operator==(const Liveness&) const = default;
 };
 
@@ -53,6 +57,7 @@ struct RestartPolicy {
   // for `memory_for`.
   std::optional<uint64_t> memory_above{};
   Millis memory_for{0};
+  bool retries_slowly = false;  // beyond the limit, in place of failing
   bool operator==(const RestartPolicy&) const = default;
 };
 
@@ -144,11 +149,19 @@ struct GenerationSpec {
   // Of a container that is a guest or a process of an application: the name behind `user: auto`.
   std::string application{};
   std::optional<BackupSpec> backup{};
-  // See model/config/unset_keys.h. nullopt: a build before 0.6.0 has rendered or stored it.
+  // The keys that the manifest omits, in generations of 0.6.0 to 0.11.0; see shim_settings.h.
   std::optional<std::vector<std::string>> unset{};
   std::string primary_probe{};  // as in the manifest
   bool overlaps = false;        // it may run beside an older generation, although it is stateful
   std::string data_of{};        // it uses the data directory of this service's instance 0
+
+  bool may_start_late = false;  // once it has been ready, a start beyond its timeout is not killed
+  Millis saving_grace{0};       // replaces `stop_grace` if a process catches or blocks the signal
+  std::vector<std::string> links_waiting_once{};  // see Link::waits_once
+  std::vector<std::string> read_at_start{};   // dependencies whose endpoints it does not read again
+  std::vector<std::string> internal_ports{};  // of a container; they admit only the cluster's hosts
+  // Only in a reply: the `needs` with which its process started, if they have changed since.
+  std::optional<std::vector<std::string>> needs_at_start{};
 
   InstanceRef dataOwner() const {
     return data_of.empty() ? InstanceRef{service, index} : InstanceRef{data_of, 0};
@@ -189,8 +202,14 @@ struct ReconfigureRequest {
   bool private_files = false;
   bool sets_backup = false;
   std::optional<BackupSpec> backup{};
+  std::optional<GenerationSpec> shim_settings{};  // only those fields count; see shim_settings.h
+  // kRefused if the process fails a health check that these settings change.
+  bool tries_checks = false;
   bool operator==(const ReconfigureRequest&) const = default;
-};  // → Empty
+};
+struct ReconfigureReply {
+  std::string postponed{};  // a default that the process fails, and that waits for its next start
+};
 
 // With `files` it begins with what they say: they are written once nothing speaks against a
 // restart.

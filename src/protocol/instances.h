@@ -92,6 +92,7 @@ struct StartReply {
   std::vector<std::string> port_taken;   // names of its ports that another process holds
   std::vector<std::string> not_limited;  // limits that this host cannot apply, and why
   std::optional<ExitReport> exit;
+  bool cut_save = false;  // of a restart; see StopReply
 };
 
 struct StopRequest {
@@ -106,11 +107,14 @@ struct StopRequest {
   // First records, even on a full disk, that the shim must not start the instance or a run of it by
   // itself, nor for a caller without a token.
   bool in_handover = false;
+  bool after_run = false;  // a job's run goes on to its end, and the reply does not wait for it
 };
 struct StopReply {
   int stopped = 0;         // processes ended by this order
   bool killed = false;     // the grace ran out for the main process of one of them
   bool ended_run = false;  // one of them was the run of a job
+  bool cut_save = false;   // one of them was killed at the end of GenerationSpec::saving_grace
+  bool run_goes_on = false;
 };
 
 struct SignalRequest {
@@ -241,11 +245,11 @@ struct InstanceStatus {
   std::string missing_disk{};              // it was started without this disk of its `mounts`
   std::optional<BackupStatus> backup{};
   std::string bound_address{};    // at which the ports of its private network listen
-  std::string network_problem{};  // a helper of that network keeps ending
+  std::string network_problem{};  // why it cannot reach others, or they cannot reach it
   bool crash_loop = false;  // it is beyond its restart limit and retried slowly, until it is stable
   bool is_late = false;     // it is beyond its start timeout, and may go on starting
-  bool is_requested = false;      // a command waits for its start or restart
-  bool has_old_defaults = false;  // its generation has no `unset`
+  bool is_requested = false;  // a command waits for its start or restart
+  bool finishes_run = false;  // it is stopped once its run has ended
   std::optional<MemberStatus> member{};
   LayerDatabases layer_databases{};  // a few
   std::string data_of{};             // as in its spec

@@ -107,7 +107,8 @@ CCTL_FIELDS(HelloReply) {
   v.maybe("commit_time", m.commit_time), v.maybe("boot_hook_problem", m.boot_hook_problem);
   v.maybe("logout_risk", m.logout_risk);
   v.maybe("features", m.features), v.maybe("watched", m.watched);
-  v.maybe("chose_ipv4", m.chose_ipv4);
+  v.maybe("chose_ipv4", m.chose_ipv4), v.maybe("default_user", m.default_user);
+  v.maybe("root_aliases", m.root_aliases), v.maybe("closed_dir", m.closed_dir);
 }
 CCTL_FIELDS(ReleaseFile) {
   v("path", m.path), v.maybe("sha256", m.sha256), v.maybe("size", m.size);
@@ -155,17 +156,18 @@ CCTL_FIELDS(SpecText) { v("text", m.text); }
 CCTL_FIELDS(Probe) {
   v("kind", m.kind), v.maybe("port", m.port), v.maybe("path", m.path), v.maybe("argv", m.argv);
   v.maybe("host", m.host), v.maybe("statuses", m.statuses), v.maybe("timeout", m.timeout);
-  v.maybe("interval", m.interval);
+  v.maybe("interval", m.interval), v.maybe("repeats_by_default", m.repeats_by_default);
+  v.maybe("awaits_listener", m.awaits_listener);
 }
 CCTL_FIELDS(Liveness) {
   v("probe", m.probe), v("interval", m.interval), v("timeout", m.timeout);
-  v("failures", m.failures);
+  v("failures", m.failures), v.maybe("patient", m.is_patient);
 }
 CCTL_FIELDS(RestartPolicy) {
   v("when", m.when), v("backoff_min", m.backoff_min), v("backoff_max", m.backoff_max);
   v("limit_count", m.limit_count), v("limit_window", m.limit_window);
   v.maybe("unlimited", m.unlimited), v.maybe("memory_above", m.memory_above);
-  v.maybe("memory_for", m.memory_for);
+  v.maybe("memory_for", m.memory_for), v.maybe("retries_slowly", m.retries_slowly);
 }
 CCTL_FIELDS(TimedCommand) { v("argv", m.argv), v("timeout", m.timeout); }
 CCTL_FIELDS(JobSchedule) {
@@ -202,6 +204,9 @@ CCTL_FIELDS(GenerationSpec) {
   v.maybe("container", m.container), v.maybe("application", m.application);
   v.maybe("backup", m.backup), v.maybe("unset", m.unset), v.maybe("primary_probe", m.primary_probe);
   v.maybe("overlaps", m.overlaps), v.maybe("data_of", m.data_of);
+  v.maybe("may_start_late", m.may_start_late), v.maybe("saving_grace", m.saving_grace);
+  v.maybe("links_waiting_once", m.links_waiting_once), v.maybe("read_at_start", m.read_at_start);
+  v.maybe("internal_ports", m.internal_ports), v.maybe("needs_at_start", m.needs_at_start);
 }
 CCTL_FIELDS(PortWish) {
   v("name", m.name), v.maybe("fixed", m.fixed), v.maybe("socket", m.socket), v.maybe("udp", m.udp);
@@ -233,14 +238,16 @@ CCTL_FIELDS(StartReply) {
   v("state", m.state), v("generation", m.generation), v("pid", m.pid), v("took", m.took);
   v.maybe("problem", m.problem), v.maybe("health_answer", m.health_answer);
   v.maybe("port_taken", m.port_taken), v.maybe("not_limited", m.not_limited);
-  v.maybe("exit", m.exit);
+  v.maybe("exit", m.exit), v.maybe("cut_save", m.cut_save);
 }
 CCTL_FIELDS(StopRequest) {
   v("instance", m.instance), v.maybe("generation", m.generation), v("hold", m.hold);
   v("caller", m.caller), v.maybe("back_to", m.back_to), v.maybe("in_handover", m.in_handover);
+  v.maybe("after_run", m.after_run);
 }
 CCTL_FIELDS(StopReply) {
   v("stopped", m.stopped), v.maybe("killed", m.killed), v.maybe("ended_run", m.ended_run);
+  v.maybe("cut_save", m.cut_save), v.maybe("run_goes_on", m.run_goes_on);
 }
 CCTL_FIELDS(SignalRequest) {
   v("instance", m.instance), v("signal", m.signal), v("caller", m.caller);
@@ -254,7 +261,9 @@ CCTL_FIELDS(ReconfigureRequest) {
   v.maybe("spec_digest", m.spec_digest), v.maybe("facts", m.facts);
   v.maybe("private_files", m.private_files);
   v.maybe("sets_backup", m.sets_backup), v.maybe("backup", m.backup);
+  v.maybe("shim_settings", m.shim_settings), v.maybe("tries_checks", m.tries_checks);
 }
+CCTL_FIELDS(ReconfigureReply) { v.maybe("postponed", m.postponed); }
 CCTL_FIELDS(RestartRequest) {
   v("instance", m.instance), v("caller", m.caller), v.maybe("files", m.files);
 }
@@ -302,7 +311,7 @@ CCTL_FIELDS(InstanceStatus) {
   v.maybe("missing_disk", m.missing_disk), v.maybe("bound_address", m.bound_address);
   v.maybe("network_problem", m.network_problem);
   v.maybe("crash_loop", m.crash_loop), v.maybe("late", m.is_late);
-  v.maybe("requested", m.is_requested), v.maybe("old_defaults", m.has_old_defaults);
+  v.maybe("requested", m.is_requested), v.maybe("finishes_run", m.finishes_run);
   v.maybe("member", m.member), v.maybe("layer_databases", m.layer_databases);
   v.maybe("failing_check", m.failing_check), v.maybe("restart_turn", m.restart_turn);
 }
@@ -550,6 +559,7 @@ CCTL_VALUE(GenerationSpec)
 CCTL_VALUE(AllocateReply)
 CCTL_VALUE(StartReply)
 CCTL_VALUE(StopReply)
+CCTL_VALUE(ReconfigureReply)
 CCTL_VALUE(ExitReport)
 CCTL_VALUE(JobRun)
 CCTL_VALUE(JobStatus)

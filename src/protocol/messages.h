@@ -42,6 +42,7 @@ struct Empty {};
 struct GenerationSpec;
 struct PrepareRequest;
 struct ReconfigureRequest;
+struct ReconfigureReply;
 struct RestartRequest;
 
 // The fields as JSON and back. Decoding answers Code::kCorrupt for what does not fit.

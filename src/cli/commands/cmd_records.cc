@@ -350,8 +350,8 @@ Json depsJson(const ServiceMap& services, const DepsOptions& options) {
   const std::set<ServiceName> shown = shownServices(services, options);
   for (const ServiceName& name : shown) {
     Json on_change = Json::object();
-    for (const auto& [other, action] : services.at(name).on_change)
-      on_change[other.str()] = onChangeName(action);
+    for (const auto* actions : {&services.at(name).default_on_change, &services.at(name).on_change})
+      for (const auto& [other, action] : *actions) on_change[other.str()] = onChangeName(action);
     list.push_back({{"service", name.str()},
                     {"depends_on", namesJson(services.at(name).depends_on)},
                     {"dependants", namesJson(directDependants(services, name))},

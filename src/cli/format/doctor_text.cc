@@ -155,10 +155,6 @@ FindingText findingText(const Inventory& inventory, const Finding& finding) {
       return {"backups", fmt::format("the last saved or verified snapshot of {} is empty", names)};
     case Trouble::kNoBackup:
       return {"backups", fmt::format("the data of {} is not backed up", names)};
-    case Trouble::kOldDefaults:
-      return {"defaults", fmt::format("instances of {} still have the defaults from before 0.6.0, "
-                                      "which restart a busy server and give up after a crash loop",
-                                      names)};
     case Trouble::kNoProxy:
       return {"ingress", detail.empty() ? "HAProxy is not installed"
                                         : fmt::format("HAProxy {} is too old", detail)};

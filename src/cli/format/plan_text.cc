@@ -54,8 +54,8 @@ struct StepWords {
   std::string operator()(const ForgetStep&) const { return "remove from the host"; }
   std::string operator()(const MarkStep&) const { return "record"; }
   std::string operator()(const ReloadStep& step) const {
-    return step.items.front().difference.backup_only ? "store the settings, without a restart"
-                                                     : "reload";
+    return step.items.front().difference.shim_only ? "store the settings, without a restart"
+                                                   : "reload";
   }
   std::string operator()(const RestoreDataStep& step) const {
     return "restore snapshot " + step.source.snapshot.shortId();
@@ -102,9 +102,9 @@ std::string actionText(const PlanInput& input, const PlannedChange& change) {
 std::string changeText(const PlanInput& input, const PlannedChange& change,
                        const Painter& painter) {
   const Mark mark = markOf(change.kind);
-  const std::string line = fmt::format("  {} {} {}: {} ({})", mark.sign, change.id,
-                                       placeText(change), actionText(input, change),
-                                       reasonsText(change));
+  const std::string line =
+      fmt::format("  {} {} {}: {} ({})", mark.sign, change.id, placeText(change),
+                  actionText(input, change), reasonsText(change));
   return painter.paint(mark.style, printable(line)) + "\n";
 }
 

@@ -70,7 +70,7 @@ Result<void> checkHostAccepts(ops::HostPool& pool, const HostName& name, const M
   CCTL_CHECK(checkArchitectureOfBuild(name, probe.machine, manifest));
   if (probe.shim_info) return {};
   if (probe.uid != 0 && inventory.hosts.at(name).ssh.become != Become::kSudo &&
-      (manifest.container || manifest.hasAutoAccount()))
+      manifest.needsRootShim())
     return fail(Code::kBadInput, "{}: {} needs root; set `ssh: {{become: sudo}}` in cluster.yaml",
                 name, manifest.container ? "an image" : "`user: auto`");
   // If sudo refuses, the installer fails too, and its error has the cure.

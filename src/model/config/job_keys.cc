@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "model/config/defaults.h"
 #include "model/config/pinned_inputs.h"
 #include "model/core/utf8.h"
 #include "model/parse/applications.h"
@@ -110,6 +111,7 @@ Result<Inventory> withJobKeys(Inventory inventory, const ServiceName& applicatio
   for (const Node& node : has_processes ? expandProcesses(merged, problems) : std::vector{merged})
     if (std::optional<Manifest> manifest = readManifest(node, problems)) {
       if (manifest->backup && inventory.backups) manifest->backup->repository = *inventory.backups;
+      applyDefaultReactions(*manifest, inventory.templates);
       inventory.services.at(manifest->service) = *manifest;
     }
   if (!problems.empty()) return fail(toError(problems.sorted()));

@@ -63,6 +63,7 @@ struct ServiceLink {
   bool waits_if_stopped = true;   // also after an operator has stopped its target
   Location where{};
   std::optional<uint16_t> local_port{};  // at which the program reaches it; nullopt: any
+  bool waits_once = false;               // `wait` counts for each outage, not each connection
 };
 
 struct ConfigFile {
@@ -98,9 +99,9 @@ using Probe = std::variant<NoProbe, TcpProbe, HttpProbe, ExecProbe, NotifyProbe,
 // NotifyProbe: WATCHDOG=1 must come within interval × failures.
 struct Liveness {
   Probe probe;
-  Millis interval{1'000};
-  Millis timeout{500};  // of one attempt
-  int failures = 3;
+  Millis interval{5'000};
+  std::optional<Millis> timeout{};  // of one attempt; nullopt: a late answer counts
+  int failures = 6;
 };
 
 struct Health {
@@ -109,6 +110,9 @@ struct Health {
   std::optional<Liveness> live;
   Millis start_timeout{30'000};
   std::optional<Millis> ready_interval{};  // nullopt: `ready` is checked only at the start
+  bool repeats_by_default = false;         // no interval is written; an image's check has its own
+  bool awaits_listener = false;            // without `ready`: until one of its ports listens
+  bool may_start_late = false;             // once it has been ready, a slow start is not killed
 };
 
 enum class RestartPolicy { kAlways, kOnFailure, kNever };
@@ -127,12 +131,14 @@ struct Restart {
   Millis limit_window{60'000};  // … in this time: failed
   bool unlimited = false;       // `limit: none`: the two fields above do not apply
   std::optional<MemoryRestart> memory{};
+  bool retries_slowly = false;  // beyond the limit, in place of failing
 };
 
 struct Stop {
   int signal = 15;
   Millis grace{10'000};
   bool main_only = false;  // `target: main`: the signal goes to the main process, not its group
+  Millis saving_grace{0};  // replaces `grace` if a process catches or blocks the signal
 };
 
 enum class UpgradeOrder { kStartFirst, kStopFirst };
@@ -266,6 +272,9 @@ struct SelectedVars {
   }
 };
 
+// The values that omitted keys have; see defaults.h. Specs store the number.
+enum class Defaults { kUpTo0_11 = 1, kCurrent = 2 };
+
 struct Manifest {
   ServiceName service;
   Place place;
@@ -276,15 +285,18 @@ struct Manifest {
   std::vector<ServiceLink> links;       // sorted by name
   std::vector<HttpRoute> routes;
   std::map<std::string, TemplateText> env;
-  std::string user;          // empty: whoever the shim runs as
-  std::optional<int> umask;  // nullopt: 022
-  bool boot_waits = false;   // for a command, when its host comes back
+  std::string user;               // empty: whoever the shim runs as, or the image's user
+  bool has_default_user = false;  // `user` is auto, but a rootless shim runs it as its login
+  std::optional<int> umask;       // nullopt: 022
+  bool boot_waits = false;        // for a command, when its host comes back
   Limits limits;
   Health health;
   Restart restart;
   Stop stop;
   Upgrade upgrade;
   std::map<ServiceName, OnChange> on_change;
+  // For the other dependencies whose endpoints its config, `env` or `run` lists.
+  std::map<ServiceName, OnChange> default_on_change;
   LogLimits logs;
   Vars vars;
   std::vector<SelectedVars> vars_for;  // they override `vars`, and later entries win
@@ -314,6 +326,7 @@ struct Manifest {
   std::string repository;              // whose tags are the versions; empty for `image: true`
   std::optional<BuildSettings> build;  // `source` lacks it, and so do specs and installed masters
 
+  Defaults defaults = Defaults::kCurrent;
   Location where;  // of the file
   Node source;     // the file with its overrides merged: what the spec digest is made of
 
@@ -330,6 +343,7 @@ struct Manifest {
     return hasPrivateNetwork() ? std::nullopt : link.local_port;
   }
   bool hasAutoAccount() const { return !container && user == kAutoUser; }
+  bool needsRootShim() const { return container || (hasAutoAccount() && !has_default_user); }
   // The account that its hosts must already have; empty if it needs none.
   std::string hostUser() const { return container || hasAutoAccount() ? "" : user; }
   // Whether `vars` or any entry of `vars_for` has the variable.

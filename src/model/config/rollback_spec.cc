@@ -209,12 +209,19 @@ bool differsOnlyInPlace(const Spec& then, const Spec& now) {
   Json keys = keysOfManifest(then.manifest);
   copyKey(keysOfManifest(now.manifest), "place", keys);
   const Result<Spec> moved = withManifest(then, keys);
-  return moved && specDigest(*moved) == specDigest(now);
+  return moved && hasSameKeys(*moved, now);
 }
 
 bool runsTheSame(const Spec& then, const Spec& now) {
-  const Result<Spec> merged = placedAsNow(then, now.manifest);
-  return merged && specDigest(*merged) == specDigest(now);
+  Result<Spec> merged = placedAsNow(then, now.manifest);
+  // It ran as root without saying so.
+  if (merged && merged->manifest.user.empty() && !merged->manifest.container &&
+      now.manifest.user == "root") {
+    Json keys = keysOfManifest(merged->manifest);
+    keys["user"] = "root";
+    merged = withManifest(*merged, keys);
+  }
+  return merged && hasSameKeys(*merged, now);
 }
 
 }  // namespace cctl

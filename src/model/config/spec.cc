@@ -4,6 +4,7 @@
 
 #include "base/digest.h"
 #include "base/json.h"
+#include "model/config/defaults.h"
 #include "model/parse/read_backup.h"
 #include "model/parse/reader.h"
 #include "model/render/render.h"
@@ -11,11 +12,12 @@
 namespace cctl {
 namespace {
 
-Result<Manifest> parseManifest(const Json& json, const VariablePaths& false_vars) {
+Result<Manifest> parseManifest(const Json& json, const VariablePaths& false_vars,
+                               Defaults defaults) {
   Problems problems;
   Node node;
   if (parseYaml(dumpJson(json), "spec", node, problems))
-    if (auto manifest = readManifest(withFalseVars(node, false_vars), problems);
+    if (auto manifest = readManifest(withFalseVars(node, false_vars), problems, defaults);
         manifest && problems.empty())
       return std::move(*manifest);
   return fail(toError(problems.sorted()));
@@ -51,11 +53,13 @@ VariablePaths falseVarsOf(const Manifest& manifest,
 
 // nlohmann keeps keys sorted, which makes the text canonical.
 std::string specText(Json manifest, Json templates, const Version& version,
-                     const VariablePaths& false_vars, const std::optional<BackupSettings>& backup) {
+                     const VariablePaths& false_vars, const std::optional<BackupSettings>& backup,
+                     Defaults defaults) {
   Json spec{{"format", 1},
             {"manifest", std::move(manifest)},
             {"templates", std::move(templates)},
             {"version", version.str()}};
+  if (defaults != Defaults::kUpTo0_11) spec["defaults"] = defaults;
   if (!false_vars.empty()) spec[kFalseVarsKey] = false_vars;
   if (backup) {
     spec["backups"]["repository"] = backup->repository.url.text;
@@ -69,13 +73,12 @@ std::string specText(const Spec& spec, Json manifest) {
   Json templates = Json::object();
   for (const auto& [name, content] : spec.templates) templates[name] = content.text;
   return specText(std::move(manifest), std::move(templates), spec.version,
-                  falseVarsOf(spec.manifest, spec.templates), spec.manifest.backup);
+                  falseVarsOf(spec.manifest, spec.templates), spec.manifest.backup,
+                  spec.manifest.defaults);
 }
 
-}  // namespace
-
-std::string canonicalSpec(const Inventory& inventory, const Manifest& manifest,
-                          const Version& version) {
+std::string specText(const Inventory& inventory, const Manifest& manifest, const Version& version,
+                     Defaults defaults) {
   Json templates = Json::object();
   for (const ConfigFile& file : manifest.config) {
     const auto found = inventory.templates.find(file.template_name);
@@ -85,7 +88,33 @@ std::string canonicalSpec(const Inventory& inventory, const Manifest& manifest,
     if (const auto found = inventory.templates.find(route.page); found != inventory.templates.end())
       templates[route.page] = found->second.text;
   return specText(manifestOf(manifest), std::move(templates), version,
-                  falseVarsOf(manifest, inventory.templates), manifest.backup);
+                  falseVarsOf(manifest, inventory.templates), manifest.backup, defaults);
+}
+
+}  // namespace
+
+std::string canonicalSpec(const Inventory& inventory, const Manifest& manifest,
+                          const Version& version) {
+  return specText(inventory, manifest, version, manifest.defaults);
+}
+
+bool isSpecOf(const Inventory& inventory, const Manifest& manifest, const Version& version,
+              const std::string& digest) {
+  return sha256Hex(specText(inventory, manifest, version, Defaults::kCurrent)) == digest ||
+         sha256Hex(specText(inventory, manifest, version, Defaults::kUpTo0_11)) == digest;
+}
+
+std::optional<Spec> specWithOldDefaults(const Inventory& inventory, const Manifest& manifest,
+                                        const Version& version, const std::string& digest) {
+  const std::string text = specText(inventory, manifest, version, Defaults::kUpTo0_11);
+  if (sha256Hex(text) != digest) return std::nullopt;
+  Result<Spec> spec = parseSpec(text);
+  return spec ? std::optional(std::move(*spec)) : std::nullopt;
+}
+
+bool hasSameKeys(Spec a, const Spec& b) {
+  a.manifest.defaults = b.manifest.defaults;
+  return specDigest(a) == specDigest(b);
 }
 
 std::string specDigest(const Spec& spec) {
@@ -109,9 +138,12 @@ Result<Spec> parseSpec(std::string_view text) {
              templates = json.value("templates", Json());
   if (!manifest.is_object() || !version.is_string() || !templates.is_object())
     return fail(Code::kCorrupt, "spec: manifest, templates or version is missing");
+  const Json defaults = json.value("defaults", Json(Defaults::kUpTo0_11));
+  if (defaults != Defaults::kUpTo0_11 && defaults != Defaults::kCurrent)
+    return fail(Code::kCorrupt, "spec: unknown defaults; a newer clusterctl may have written it");
   Spec spec;
   CCTL_TRY(spec.version, parseVersion(version.get<std::string>()));
-  CCTL_TRY(spec.manifest, parseManifest(manifest, readFalseVars(json)));
+  CCTL_TRY(spec.manifest, parseManifest(manifest, readFalseVars(json), defaults.get<Defaults>()));
   if (spec.manifest.backup) {
     CCTL_TRY(spec.manifest.backup->repository, parseRepository(json.value("backups", Json())));
   }
@@ -119,13 +151,15 @@ Result<Spec> parseSpec(std::string_view text) {
     if (!content.is_string()) return fail(Code::kCorrupt, "spec: template {} is not text", name);
     spec.templates[name] = {name, content.get<std::string>(), {"templates/" + name, 0, 0}};
   }
+  applyDefaultReactions(spec.manifest, spec.templates);
   return spec;
 }
 
 std::string manifestDigest(const Inventory& inventory, const ServiceName& name) {
   Sha256 digest;
   for (const ServiceName& process : inventory.processesOf(name))
-    digest.update(specDigest(inventory, inventory.services.at(process), Version(kSystemVersion)));
+    digest.update(sha256Hex(specText(inventory, inventory.services.at(process),
+                                     Version(kSystemVersion), Defaults::kUpTo0_11)));
   return digest.hex();
 }
 

@@ -13,7 +13,7 @@ namespace cctl {
 // One JSON object, {"format":1,"manifest":…,"templates":{…},"version":…}: equal for equal content,
 // whatever the layout and comments of the manifest file. Only the templates it uses count.
 // "false_vars" (render/variables.h) is added only if it is not empty, and "backups" only with
-// `backup`.
+// `backup`. "defaults" is the manifest's Defaults; specs of 0.11.0 and older lack it.
 std::string canonicalSpec(const Inventory& inventory, const Manifest& manifest,
                           const Version& version);
 // 64 hex digits: sha256 of the above.
@@ -27,6 +27,16 @@ struct Spec {
   Version version;
 };
 
+// Whether `digest` names a spec with the keys and templates of this manifest, whatever its
+// defaults.
+bool isSpecOf(const Inventory& inventory, const Manifest& manifest, const Version& version,
+              const std::string& digest);
+// The spec that `digest` names, if it is this manifest's with the defaults of 0.11.0.
+std::optional<Spec> specWithOldDefaults(const Inventory& inventory, const Manifest& manifest,
+                                        const Version& version, const std::string& digest);
+// Whether the two differ at most in their defaults.
+bool hasSameKeys(Spec a, const Spec& b);
+
 // kCorrupt for anything else than canonicalSpec writes; kBadInput when this build does not take
 // that manifest.
 [[nodiscard]] Result<Spec> parseSpec(std::string_view text);
@@ -36,7 +46,7 @@ std::string specDigest(const Spec& spec);
 // `manifest` has the form of Node::canonical().
 [[nodiscard]] Result<Spec> withManifest(const Spec& spec, const Json& manifest);
 
-// Of the specs of a service or an application, whatever their version.
+// Of the specs of a service or an application, whatever their version and defaults.
 std::string manifestDigest(const Inventory& inventory, const ServiceName& name);
 
 }  // namespace cctl

@@ -20,8 +20,4 @@ uint32_t autoId(std::string_view application) {
 
 bool isAutoId(uint32_t id) { return id >= 1'900'000'000 && id < 2'000'000'000; }
 
-bool matchesUser(std::string_view account, std::string_view user) {
-  return account == user || (user == kAutoUser && isAutoAccount(account));
-}
-
 }  // namespace cctl

@@ -17,7 +17,5 @@ inline bool isAutoAccount(std::string_view name) {
 // The same for a container: its user and group ID; see containerUser().
 uint32_t autoId(std::string_view application);
 bool isAutoId(uint32_t id);
-// Whether a generation that runs as `account` has the user that a manifest's `user` asks for.
-bool matchesUser(std::string_view account, std::string_view user);
 
 }  // namespace cctl

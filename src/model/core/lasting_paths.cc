@@ -4,6 +4,31 @@
 #include <array>
 
 namespace cctl {
+namespace {
+
+bool isDateOrNumber(std::string_view text) {
+  return !text.empty() && text.find_first_not_of("0123456789-_.T:") == std::string_view::npos;
+}
+
+// Such as app.log, app.log.1, app.log-20260105.gz, and glog's app.host.user.log.INFO.DATE.PID with
+// its link app.INFO. A JVM's crash report ends in .log too.
+bool isLog(std::string_view name) {
+  for (const std::string_view suffix : {".gz", ".bz2", ".xz", ".zst"})
+    if (name.ends_with(suffix)) name.remove_suffix(suffix.size());
+  for (const std::string level : {".INFO", ".WARNING", ".ERROR", ".FATAL"})
+    if (name.ends_with(level) || name.find(".log" + level + ".") != std::string_view::npos)
+      return true;
+  constexpr std::string_view kLog = ".log";
+  const size_t at = name.rfind(kLog);
+  return name.ends_with(kLog) ||
+         (at != std::string_view::npos && isDateOrNumber(name.substr(at + kLog.size())));
+}
+
+bool isCore(std::string_view name) {
+  return name == "core" || (name.starts_with("core.") && isDateOrNumber(name.substr(5)));
+}
+
+}  // namespace
 
 bool isDispensablePath(const std::string& path) {
   return std::ranges::any_of(std::array{"/.cache/", "/cache/", "/log/", "/logs/", "/run/", "/tmp/"},
@@ -18,7 +43,7 @@ bool isTransientFile(const std::string& name) {
 }
 
 bool isDispensableFile(const std::string& name, uint64_t size) {
-  return isTransientFile(name) || name.ends_with(".log") || name == ".gitignore" ||
+  return isTransientFile(name) || isLog(name) || isCore(name) || name == ".gitignore" ||
          (name.starts_with('.') && size == 0);
 }
 

@@ -13,7 +13,8 @@ bool isDispensablePath(const std::string& path);
 // A running program creates it beside its data, as a PID file or a journal.
 bool isTransientFile(const std::string& name);
 
-// By its own name, whatever its directory: it is transient, a log, or a placeholder as .gitkeep.
+// By its own name, whatever its directory: it is transient, a log, a core, or a placeholder as
+// .gitkeep.
 bool isDispensableFile(const std::string& name, uint64_t size);
 
 // Without those for logs, caches and temporary files.

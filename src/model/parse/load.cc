@@ -5,6 +5,7 @@
 #include <set>
 
 #include "base/digest.h"
+#include "model/config/defaults.h"
 #include "model/core/node.h"
 #include "model/core/utf8.h"
 #include "model/parse/applications.h"
@@ -63,6 +64,8 @@ class Loader {
     loadCluster();
     loadServices();
     for (const Layer& layer : layers_) loadTemplates(layer);
+    for (auto& [name, manifest] : inventory_.services)
+      applyDefaultReactions(manifest, inventory_.templates);
     // A half-read cluster makes every name in the services look unknown.
     if (cluster_read_) checkInventory(inventory_, services_read_, problems_, warnings_);
     std::sort(inventory_.files.begin(), inventory_.files.end());
@@ -260,7 +263,8 @@ class Loader {
     if (cluster_read_ && inventory_.ingress)
       addService(ingressManifest(*inventory_.ingress, inventory_.serve.route,
                                  inventory_.source.find("ingress")->where()));
-    const Node* consul = cluster_read_ && inventory_.consul ? inventory_.source.find("consul") : nullptr;
+    const Node* consul =
+        cluster_read_ && inventory_.consul ? inventory_.source.find("consul") : nullptr;
     if (consul != nullptr) addService(consulAgentManifest(inventory_, consul->where()));
     for (const Node& node : manifests)
       if (node.find("processes") == nullptr) addService(node);

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "model/config/unset_keys.h"
 #include "model/parse/merge.h"
 #include "model/place/placement.h"
 
@@ -20,7 +21,7 @@ void checkOwnerOfGuest(const Inventory& inventory, const Manifest& guest, const 
   if (instanceCount(inventory, owner) > 1)
     return refuse("has several instances, each with its own files",
                   "give it one; a service with `data_of` may have several");
-  if (owner.container && !guest.container && !guest.user.empty() && guest.user != "root")
+  if (owner.container && !guest.container && !guest.has_default_user && guest.user != "root")
     refuse("has an image, so only containers and root can reach its volumes",
            "run this service from an image");
   const std::vector<HostName> hosts = eligibleHosts(inventory, owner);
@@ -69,12 +70,13 @@ void checkKeysOfGuest(const Manifest& manifest, Problems& problems) {
 void passUsersToGuests(Inventory& inventory) {
   for (auto& [name, guest] : inventory.services) {
     const Manifest* owner = inventory.findService(guest.data_of);
-    if (owner == nullptr || owner->user.empty() || !guest.user.empty()) continue;
+    if (owner == nullptr || !setsKey(*owner, "user") || setsKey(guest, "user")) continue;
     // A name means one account on the host, and another in an image.
     if (guest.container.has_value() != owner->container.has_value() && owner->user != kAutoUser)
       continue;
     const Node& user = *owner->source.find("user");
     guest.user = owner->user;
+    guest.has_default_user = false;
     guest.source =
         mergeManifest(guest.source, Node(user.where(), Node::Map{{"user", user.where(), user}}));
   }

@@ -2,6 +2,7 @@
 #include <charconv>
 #include <set>
 
+#include "model/config/defaults.h"
 #include "model/core/consul_service.h"
 #include "model/core/habits.h"
 #include "model/core/signals.h"
@@ -223,7 +224,8 @@ class ManifestReader {
   ManifestReader(const Node& node, Problems& problems)
       : map_(node, "service", problems), problems_(problems) {}
 
-  Manifest read(ServiceName name, const Node& node) {
+  Manifest read(ServiceName name, const Node& node, Defaults defaults) {
+    manifest_.defaults = defaults;
     manifest_.service = std::move(name);
     manifest_.where = node.where();
     manifest_.source = withoutKeys(node, {"build"});
@@ -268,6 +270,7 @@ class ManifestReader {
     readBuildSettings(map_, manifest_);
     addRouteToMasters(manifest_);
     map_.finish();
+    applyDefaults(manifest_);
     return std::move(manifest_);
   }
 
@@ -589,8 +592,11 @@ class ManifestReader {
   }
 
   void readReady(const Node& node) {
+    if (node.isScalar() && node.text() == "off" && !hasImage()) return;
     MapReader ready(node, "service:health.ready", problems_);
-    if (auto probe = readProbe(ready, node, "health.ready"))
+    const bool times_check_of_image =
+        hasImage() && node.members().size() == 1 && node.find("interval") != nullptr;
+    if (auto probe = times_check_of_image ? std::nullopt : readProbe(ready, node, "health.ready"))
       manifest_.health.ready = std::move(*probe);
     if (const Node* timeout = ready.find("timeout")) {
       manifest_.health.ready_timeout =
@@ -599,7 +605,7 @@ class ManifestReader {
         problems_.add(timeout->where(), "health.ready.timeout does not apply to a notify probe",
                       "remove it; health.start_timeout limits the wait for READY=1");
     }
-    if (const Node* interval = ready.find("interval")) {
+    if (const Node* interval = ready.find("interval"); interval && interval->text() != "off") {
       manifest_.health.ready_interval =
           readDuration(*interval, "health.ready.interval", Millis(50), kDay, problems_);
       if (std::holds_alternative<NotifyProbe>(manifest_.health.ready))
@@ -618,8 +624,7 @@ class ManifestReader {
       live.interval = readDuration(*interval, "health.live.interval", Millis(50), kDay, problems_)
                           .value_or(live.interval);
     if (const Node* timeout = map.find("timeout")) {
-      live.timeout = readDuration(*timeout, "health.live.timeout", Millis(10), hours(1), problems_)
-                         .value_or(live.timeout);
+      live.timeout = readDuration(*timeout, "health.live.timeout", Millis(10), hours(1), problems_);
       if (std::holds_alternative<NotifyProbe>(live.probe))
         problems_.add(
             timeout->where(),
@@ -627,8 +632,9 @@ class ManifestReader {
             "remove it: WATCHDOG=1 is due within interval × failures");
     }
     if (const Node* failures = map.find("failures"))
-      live.failures = static_cast<int>(
-          readInteger(*failures, "health.live.failures", 1, 1'000, problems_).value_or(3));
+      live.failures =
+          static_cast<int>(readInteger(*failures, "health.live.failures", 1, 1'000, problems_)
+                               .value_or(live.failures));
     map.finish();
     if (probe) manifest_.health.live = std::move(live);
   }
@@ -946,13 +952,13 @@ std::vector<TemplateText> readCommand(const Node& node, std::string_view what, P
   return argv;
 }
 
-std::optional<Manifest> readManifest(const Node& node, Problems& problems) {
+std::optional<Manifest> readManifest(const Node& node, Problems& problems, Defaults defaults) {
   ManifestReader reader(node, problems);
   const Node* name = reader.requireService();
   reader.allowProcesses();
   std::optional<ServiceName> service;
   if (name != nullptr) service = readParsed(*name, "service", parseServiceName, problems);
-  Manifest manifest = reader.read(service.value_or(ServiceName()), node);
+  Manifest manifest = reader.read(service.value_or(ServiceName()), node, defaults);
   if (!service) return std::nullopt;
   return manifest;
 }

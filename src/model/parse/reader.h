@@ -13,7 +13,8 @@ namespace cctl {
 
 // A service manifest. What was wrong is in `problems`; the value is then incomplete, and nullopt
 // when it does not even have a name.
-std::optional<Manifest> readManifest(const Node& node, Problems& problems);
+std::optional<Manifest> readManifest(const Node& node, Problems& problems,
+                                     Defaults defaults = Defaults::kCurrent);
 
 // cluster.yaml, after load.h has applied `extends` and `overrides`. Fields that were wrong keep
 // their defaults. `directory` is that of the file.

@@ -28,6 +28,7 @@ std::vector<Role> classify(const std::vector<ObservedInstance>& generations,
     const bool handed_over =
         (one.stateful || one.job || one.is_guest) && one.current && !placed.contains(place);
     if (!one.running && !one.wanted && !handed_over) return Role::kStopped;
+    if (one.finishes_run && placed.contains(place)) return Role::kFinishing;
     if (!isPublished(one) && !placed.contains(place)) return Role::kMisplaced;
     if (!isPublished(one) && !one.current) return Role::kSuperseded;
     if (serving.contains(place) && serving.at(place) != &one) return Role::kShadowed;

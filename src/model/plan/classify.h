@@ -12,6 +12,7 @@ namespace cctl {
 // The first rule that matches decides.
 enum class Role {
   kStopped,      // no process, and the shim will not start one
+  kFinishing,    // a job's generation that has been replaced, and ends with its run
   kMisplaced,    // orphan: not published, and the instance does not belong on this host
   kSuperseded,   // orphan: not published, and not the generation that a boot would start
   kShadowed,     // runs beside the generation of the same instance that clients are sent to

@@ -23,7 +23,7 @@ std::vector<InstanceId> batchOf(const Wave& wave) {
   std::vector<InstanceId> ids = itemsOf<PublishStep>(part);
   appendTo(ids, instancesOf(itemsOf<SignalStep>(part)));
   for (const ObservedInstance& one : itemsOf<ReloadStep>(part))
-    if (!one.difference.backup_only) ids.push_back(one.id);
+    if (!one.difference.shim_only) ids.push_back(one.id);
   return ids;
 }
 

@@ -22,8 +22,9 @@ struct Difference {
   std::vector<std::string> reasons;  // "version 1.0.0 → 1.1.0", "config app.conf", …
   std::vector<FileDifference> files;
   bool config_only = false;                // the running process can take it by a reload
-  bool backup_only = false;                // the process need not even know
+  bool shim_only = false;                  // the process need not even know
   std::vector<std::string> new_volumes{};  // at paths where its container has no storage yet
+  bool changes_user = false;
   bool empty() const { return reasons.empty(); }
   friend bool operator==(const Difference&, const Difference&) = default;
 };
@@ -59,6 +60,8 @@ struct ObservedInstance {
   bool is_impaired = false;  // see InstanceStatus
   bool is_guest = false;
   bool has_other_image_user = false;  // than the image that is to replace it
+  bool has_lasting_files = false;     // which a second process could overwrite or miss
+  bool finishes_run = false;          // a replaced job, which stops by itself after this run
 
   StopTurn turn() const {
     if (is_primary) return StopTurn::kPrimary;

@@ -7,7 +7,7 @@
 #include <utility>
 
 #include "base/append.h"
-#include "model/core/auto_account.h"
+#include "model/config/unset_keys.h"
 #include "model/core/node_set.h"
 #include "model/plan/classify.h"
 #include "model/plan/first_batch.h"
@@ -28,7 +28,7 @@ struct Change {
 const ObservedInstance* principal(const std::vector<const ObservedInstance*>& generations) {
   const ObservedInstance* best = nullptr;
   const auto rank = [](const ObservedInstance& g) {
-    return (g.running ? 2 : 0) + (g.current ? 1 : 0);
+    return (g.running && !g.finishes_run ? 2 : 0) + (g.current ? 1 : 0);
   };
   for (const ObservedInstance* generation : generations)
     if (!best || rank(*generation) > rank(*best)) best = generation;
@@ -155,6 +155,7 @@ class Planner {
       addWaves(creates_, serving ? batch : creates_.size(), &Planner::addCreate);
     addReplacements(batch);
     addWaves(reloads_, batch, &Planner::addReload);
+    addWaves(updates_, updates_.size(), &Planner::addReload);
     if (input_.is_upgrade) observeFirstBatch(*input_.manifest, plan_);
     // A stateful service may have changed its data, which a rollback would not undo.
     if ((input_.is_upgrade || (input_.force && serving)) && !input_.is_known_good &&
@@ -188,8 +189,7 @@ class Planner {
   bool mustStopFirst(const ObservedInstance& old) const {
     const bool may_share_data = input_.manifest->overlaps() && old.primary_probe.empty();
     return ((input_.stateful || old.stateful) && !may_share_data) || old.job || holdsPort(old) ||
-           !old.difference.new_volumes.empty() ||
-           changesUser(old, *input_.manifest);
+           !old.difference.new_volumes.empty() || changesUser(old) || old.has_lasting_files;
   }
 
   bool isStartedOn(const HostName& host) const {
@@ -223,11 +223,10 @@ class Planner {
       plan_.kept.push_back(placed.instance);
       plan_.kept_running.push_back(*main);
     } else if (canReload(main)) {
-      reloads_.push_back({placed,
-                          {},
-                          main->difference.backup_only ? "update its backups" : "reload",
-                          false,
-                          main});
+      if (main->difference.shim_only)
+        updates_.push_back({placed, {}, "update, without a restart", false, main});
+      else
+        reloads_.push_back({placed, {}, "reload", false, main});
       plan_.kept_running.push_back(*main);
     } else if (main && (main->running || main->wanted)) {
       // One that waits to be restarted after a crash would come back beside the new one.
@@ -249,7 +248,7 @@ class Planner {
 
   bool canReload(const ObservedInstance* main) const {
     return main && main->ready && main->current && !input_.force &&
-           (main->difference.backup_only ||
+           (main->difference.shim_only ||
             (input_.manifest->reload && main->difference.config_only));
   }
 
@@ -329,8 +328,9 @@ class Planner {
     std::ranges::sort(changes, {}, &Change::target);
     const std::vector<InstanceId> ids = instancesOf(targetsOf(changes));
     const bool publishes_first = input_.before.is_outage || observe(ids).duration == Millis(0);
-    Wave wave{titleOf(changes),
-              {StartStep{.items = targetsOf(changes), .is_repair = true, .publishes = publishes_first}}};
+    Wave wave{
+        titleOf(changes),
+        {StartStep{.items = targetsOf(changes), .is_repair = true, .publishes = publishes_first}}};
     if (publishes_first)
       wave.steps.insert(wave.steps.end(), {PublishStep{ids}, observe(ids)});
     else
@@ -388,9 +388,11 @@ class Planner {
   }
 
   void addReload(Wave& wave, const std::vector<Change>& changes) {
-    ReloadStep reload;
+    ReloadStep reload{{}, !input_.is_known_good};
     for (const Change& change : changes) reload.items.push_back(*change.reloads);
-    wave.steps = {reload, observeReloaded(instancesOf(reload.items), observe({}).duration)};
+    wave.steps = {reload};
+    if (!reload.items.front().difference.shim_only)
+      wave.steps.emplace_back(observeReloaded(instancesOf(reload.items), observe({}).duration));
   }
 
   // A service that becomes a job is still published.
@@ -398,6 +400,12 @@ class Planner {
     return input_.manifest->isJob() &&
            std::all_of(input_.observed.begin(), input_.observed.end(),
                        [](const ObservedInstance& one) { return one.job || !one.current; });
+  }
+
+  // A run cannot go on while its data directory passes to another user.
+  bool letsRunsFinish() const {
+    return onlyJobsRun() && !input_.is_known_good && !setsKey(*input_.manifest, "upgrade.drain") &&
+           std::ranges::none_of(input_.observed, changesUser);
   }
 
   ObserveStep observe(std::vector<InstanceId> ids) const {
@@ -414,7 +422,7 @@ class Planner {
     const DrainStep drain{oldOfAll(changes), drainTime(*input_.manifest)};
     const StartStep start{targetsOf(changes)};
     const PublishStep publish{ids};
-    const StopStep stop{oldOfAll(changes)};
+    const StopStep stop{.items = oldOfAll(changes), .after_runs = letsRunsFinish()};
     // Earlier waves have started instances too.
     const bool is_alone = !input_.manifest->isReplicaSet() && plan_.waves.empty() &&
                           std::ranges::all_of(input_.before.serving, [&](const InstanceId& id) {
@@ -479,7 +487,7 @@ class Planner {
   std::vector<Change> creates_;
   std::set<InstanceId> created_;  // those of creates_, also once addRepairs() has taken them
   std::vector<Change> replacements_;
-  std::vector<Change> reloads_;
+  std::vector<Change> reloads_, updates_;
   std::set<Placed> handed_over_;  // sources that their handover removes
   Plan plan_;
 };
@@ -565,8 +573,8 @@ Plan planOf(std::vector<Step> steps, std::string title) {
   return plan;
 }
 
-bool changesUser(const ObservedInstance& old, const Manifest& manifest) {
-  return old.current && (old.has_other_image_user || !matchesUser(old.user, manifest.user));
+bool changesUser(const ObservedInstance& old) {
+  return old.current && (old.has_other_image_user || old.difference.changes_user);
 }
 
 Plan planRollout(const PlanInput& input) { return Planner(input).plan(); }

@@ -71,6 +71,7 @@ struct StopStep {  // old generations. Undo: start them again
   std::vector<OldGeneration> items;
   bool in_handover = false;  // until they are started again, their shims do not start them
   bool were_down = false;    // so there is nothing to undo
+  bool after_runs = false;   // a job's run goes on to its end, and nothing waits for it
 };
 // Stop and start the very generation that runs. Undo: nothing; the registry is put back only where
 // it runs again
@@ -85,6 +86,7 @@ struct ForgetStep {  // take instances off hosts where they no longer belong. Ne
 // Give running generations today's config and reload them. Undo: the same with the previous config
 struct ReloadStep {
   std::vector<ObservedInstance> items;
+  bool tries_checks = true;  // a process that fails a changed health check keeps its settings
 };
 // Copy and verify the data directories of stopped instances. Undo: nothing; the source is untouched
 struct CopyDataStep {
@@ -286,11 +288,12 @@ struct PlanInput {
 // runs as another user, whose the instance's data is, it stops first, whatever `upgrade.order`
 // says. A generation that runs beside its instance's current one is a stray of an unfinished
 // roll-out. Handovers come first, one instance at a time. With `reload`, a change of only the
-// config is a reload instead of a replacement. Jobs are never published.
+// config is a reload instead of a replacement, and what only the shim reads changes in place. Jobs
+// are never published.
 Plan planRollout(const PlanInput& input);
 
 // Whether the generation that replaces `old` runs as another user, by `user` or by its image.
-bool changesUser(const ObservedInstance& old, const Manifest& manifest);
+bool changesUser(const ObservedInstance& old);
 
 // The items of all steps of one kind.
 template <typename Kind>

@@ -16,4 +16,16 @@ std::set<std::string> membersNamedIn(const std::vector<TemplateText>& texts,
   return names;
 }
 
+bool mayUseMember(const std::vector<TemplateText>& texts, std::string_view object,
+                  std::string_view member) {
+  Problems syntax;
+  for (const TemplateText& text : texts)
+    for (const Tag& tag : scanTags(text.text, {}, syntax))
+      if (const std::vector<std::string> parts = splitName(tag.name);
+          tag.kind != TagKind::kComment && !parts.empty() && parts[0] == object &&
+          (parts.size() == 1 || parts[1] == member))
+        return true;
+  return false;
+}
+
 }  // namespace cctl

@@ -92,7 +92,7 @@ NextStep finishDeploy(const ServiceFacts& facts, const OpenChange& open) {
   const Manifest* own =
       facts.inventory != nullptr ? facts.inventory->findService(facts.service) : nullptr;
   if (own != nullptr && !open.spec.empty() &&
-      specDigest(*facts.inventory, *own, open.version) != open.spec) {
+      !isSpecOf(*facts.inventory, *own, open.version, open.spec)) {
     step.do_first = "check out the manifest that this rollout has used";
     step.path.clear();
   }

@@ -13,6 +13,9 @@
 namespace cctl::ops {
 namespace {
 
+constexpr char kNeedsUseradd[] =
+    "`user: auto` needs useradd: install the package passwd or shadow-utils, or name a `user`";
+
 // The words of the commands that every instance runs.
 std::vector<std::string> commandWords(const Manifest& manifest) {
   std::vector<std::string> words;
@@ -100,7 +103,6 @@ HostCheck::HostCheck(const ReleaseInfo& release, const Manifest& manifest)
       // The store has refused every release for which releaseNeeds() fails.
       names_(
           release::factsToProbe(release::releaseNeeds(release).value_or(release::ReleaseNeeds{}))) {
-  // An older shim answers no to both questions.
   std::set<std::string> versions;
   for (const ElfNeeds& elf : release.elf)
     versions.insert(elf.glibc_versions.begin(), elf.glibc_versions.end());
@@ -110,8 +112,7 @@ HostCheck::HostCheck(const ReleaseInfo& release, const Manifest& manifest)
   if (!user_.empty()) names_.push_back("user:" + user_);
   if (manifest.hasAutoAccount())
     requirements_.push_back(
-        {release::Requirement::Kind::kProgram, release::inDefaultPath("useradd"),
-         "`user: auto` needs useradd: install the package passwd or shadow-utils"});
+        {release::Requirement::Kind::kProgram, release::inDefaultPath("useradd"), kNeedsUseradd});
   for (const release::Requirement& requirement : requirements_)
     for (std::string& name : requirement.factNames()) names_.push_back(std::move(name));
 }
@@ -138,6 +139,7 @@ Result<std::string> HostCheck::judge(const HostConnection& host,
       paths::releaseDir(host.root, release_.service.str(), release_.version.str());
   for (const release::Requirement& requirement : requirements_) {
     if (requirement.isMetBy(probed, release_dir)) continue;
+    if (requirement.problem == kNeedsUseradd && host.hello.uid != 0) continue;  // it creates none
     fit.problems.push_back(requirement.problem);
     // The same code as for a missing program with a directory (checkProgram).
     if (requirement.kind == release::Requirement::Kind::kProgram) code = Code::kBadInput;

@@ -8,7 +8,8 @@ std::string privilegeOf(const Manifest& manifest, const std::set<std::string>& s
   if (manifest.container)
     if (std::string why = containerPrivilege(manifest, shim_users); !why.empty()) return why;
   const std::string& user = manifest.user;
-  if (user.empty()) return "runs as the shim's user";
+  if (user.empty() || (manifest.has_default_user && shim_users.contains("")))
+    return "runs as the shim's user";
   const size_t zeros = user.find_first_not_of('0');  // before an id
   if (user == "root" || zeros == std::string::npos) return "runs as root";
   if (shim_users.contains(user) || shim_users.contains(user.substr(zeros)))
@@ -22,6 +23,8 @@ std::set<std::string> shimUsersOf(const std::vector<const HostConnection*>& host
   std::set<std::string> users;
   for (const HostConnection* host : hosts) {
     users.insert({host->hello.user, std::to_string(host->hello.uid)});
+    if (host->hello.uid != 0) users.insert("");
+    users.insert(host->hello.root_aliases.begin(), host->hello.root_aliases.end());
     for (const unsigned uid : host->hello.operators) users.insert(std::to_string(uid));
     if (host->link) users.insert(host->linkInfo().user);
   }

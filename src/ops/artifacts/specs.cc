@@ -75,8 +75,8 @@ Result<void> pushSpec(Operation& operation, const ServiceName& service, const st
   const bool lacks_room = std::ranges::all_of(
       errors, [](const auto& one) { return one.second.code == Code::kNoSpace; });
   return fail(codeOf(countAsAway(errors)),
-              "nothing was started or stopped: could not store the spec of {} on {}{}",
-              service, hostErrorsText(errors), lacks_room ? kAdviceOnFullHost : "");
+              "nothing was started or stopped: could not store the spec of {} on {}{}", service,
+              hostErrorsText(errors), lacks_room ? kAdviceOnFullHost : "");
 }
 
 std::vector<HostName> hostsToAsk(const Inventory& inventory, const Desired& desired) {
@@ -110,6 +110,8 @@ Result<std::optional<Spec>> fetchSpecIfEdited(Operation& operation, const Servic
   const Inventory& inventory = operation.inventory();
   const Manifest* today = inventory.findService(service);
   if (today != nullptr && specDigest(inventory, *today, version) == digest) return std::nullopt;
+  if (today != nullptr)
+    if (auto older = specWithOldDefaults(inventory, *today, version, digest)) return older;
   // The placement only orders the hosts, so a master without a quorum can do without it.
   const Desired desired = readDesired(operation.registers, service).value_or(Desired());
   return fetchSpec(operation, service, digest, hostsToAsk(inventory, desired));

@@ -25,7 +25,7 @@ void withholdOvertaken(Operation& operation, const Wanted& group, Sent& sent) {
   for (const auto& [service, desired] : *all) {
     const Manifest* manifest = inventory.findService(service);
     if (!unlocked.contains(service) || manifest == nullptr ||
-        desired.spec_digest == specDigest(inventory, *manifest, Version(desired.version)))
+        isSpecOf(inventory, *manifest, Version(desired.version), desired.spec_digest))
       continue;
     for (const ServiceName& process : inventory.processesOf(inventory.applicationOf(service)))
       sent.services.erase(process);

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 #include "base/text.h"
-#include "model/core/auto_account.h"
+#include "model/config/unset_keys.h"
 #include "ops/advice/refusals.h"
 #include "ops/advice/remedies.h"
 #include "ops/artifacts/release_source.h"
@@ -23,6 +23,8 @@
 #include "ops/core/contacts.h"
 #include "ops/core/observe.h"
 #include "ops/data/data_presence.h"
+#include "ops/data/file_survey.h"
+#include "ops/data/storage_warnings.h"
 #include "ops/effects/host_settings.h"
 #include "ops/engine/execute_intent.h"
 #include "ops/engine/reconcile.h"
@@ -244,8 +246,7 @@ Result<std::vector<InstanceFailure>> runCommandsBefore(const WantedService& want
   // enter the data directory before that.
   const std::vector<ObservedInstance>& observed = planned.snapshot.compared;
   const auto changes_user = [&](const ObservedInstance& one) {
-    return one.current && !wanted.manifest().container &&
-           !matchesUser(one.user, wanted.manifest().user);
+    return !wanted.manifest().container && changesUser(one);
   };
   if (std::ranges::any_of(observed, &ObservedInstance::running) &&
       std::ranges::none_of(observed, changes_user)) {
@@ -282,13 +283,18 @@ void runCommandsAfter(GroupRun& run, const Change& change, const std::vector<Pla
                        services[i].names_version);
 }
 
-std::vector<ObservedInstance> generationsOn(Operation& operation, const ServiceName& service,
-                                            const std::vector<HostName>& hosts) {
-  Snapshot now;
-  for (auto& [host, report] :
-       probeAll(operation, connectedOf(operation.fleet, hosts), service.str()))
-    if (report) now.hosts[host].instances = std::move(report->instances);
-  return now.generations();
+// Some programs, such as Redis, write their first file only when they stop.
+void warnOfLateFiles(Operation& operation, const Planned& planned) {
+  const Manifest& manifest = planned.intent.manifest();
+  const Placement overlapping = overlappingIn(planned.plan);
+  if (overlapping.empty() || !mayHideState(manifest) || setsKey(manifest, "upgrade.order")) return;
+  if (const std::string files =
+          FileSurvey(operation).nameFilesBeside(overlapping.front(), manifest.shared);
+      !files.empty())
+    operation.warnOnce(manifest.service.str(),
+                       fmt::format("has written {} during this upgrade, which its new process may "
+                                   "have missed; further upgrades stop it first",
+                                   files));
 }
 
 void warnAfterRollout(Operation& operation, const WantedService& wanted, const Planned& planned) {
@@ -297,13 +303,7 @@ void warnAfterRollout(Operation& operation, const WantedService& wanted, const P
     warnOfExposedPorts(operation, wanted, planned.intent);
     warnOfClosedPorts(operation, wanted, planned.intent);
   }
-  // Some programs, such as Redis, write their first file only when they stop.
-  const Placement overlapping = overlappingIn(planned.plan);
-  if (!overlapping.empty() && wanted.manifest().source.find("stateful") == nullptr)
-    for (const DataWarning& one :
-         overlapWarnings(wanted.manifest(), overlapping,
-                         generationsOn(operation, service, hostsOf(overlapping))))
-      operation.warnOnce(one.id.text(), one.text);
+  warnOfLateFiles(operation, planned);
   if (planned.intent.setting.context->peers.size() > planned.intent.instances.size() &&
       !planned.moves().empty())
     operation.events.warning(service.str(),

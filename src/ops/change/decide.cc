@@ -25,7 +25,7 @@ bool differsBesideCanary(const WantedService& wanted, const SeenPlan& seen) {
   const Desired& desired = planned.snapshot.desired;
   const OpenChange open = openChangeOf(desired);
   const auto differs = [&](const RolloutTarget& target) {
-    return specDigest(*wanted.inventory, wanted.manifest(), Version(target.version)) != target.spec;
+    return !isSpecOf(*wanted.inventory, wanted.manifest(), Version(target.version), target.spec);
   };
   const auto is_working_canary = [&](const Placed& changed) {
     return std::ranges::any_of(planned.snapshot.compared, [&](const ObservedInstance& one) {

@@ -117,7 +117,7 @@ void canaryKeepsPlacement(Check& c) {
 // A shim that is not root can start services only as itself.
 void shimsCanBecomeUser(Check& c) {
   const std::string user = c.manifest().hostUser();
-  if (user.empty() && !c.manifest().hasAutoAccount()) return;
+  if (user.empty() && (!c.manifest().hasAutoAccount() || c.manifest().has_default_user)) return;
   std::vector<std::string> unable;
   std::string login;
   for (const HostConnection* host : c.seen.placement->targets) {
@@ -147,15 +147,29 @@ void hostsAreSetUp(Check& c) {
       c.warn(host->name.str(),
              "services will not start after a reboot: " + host->hello.boot_hook_problem);
     if (!host->hello.logout_risk.empty()) c.warn(host->name.str(), host->hello.logout_risk);
-    if (host->hello.uid == 0 && c.manifest().user.empty() && !c.manifest().container &&
-        c.plan.deployed.empty() && !c.inventory().isIngress(c.wanted.service))
-      c.warn(c.wanted.service.str(), c.inventory().isConsulAgent(c.wanted.service)
-                                         ? "runs as root; it gets an account of its own if each of "
-                                           "its hosts has `become: sudo` or `ssh.user: root`"
-                                         : "runs as root because its manifest has no `user`; set "
-                                           "`user: auto`, or `user: root` "
-                                           "if that is intended");
+    if (host->hello.uid == 0 && c.manifest().user.empty() && c.plan.deployed.empty() &&
+        c.inventory().isConsulAgent(c.wanted.service))
+      c.warn(c.wanted.service.str(),
+             "runs as root; it gets an account of its own if each of its hosts has `become: sudo` "
+             "or `ssh.user: root`");
   }
+}
+
+void defaultUserCanRun(Check& c) {
+  if (!c.manifest().has_default_user || !c.plan.deployed.empty()) return;
+  if (const Manifest* owner = c.inventory().findService(c.manifest().data_of);
+      owner != nullptr && owner->container)
+    return c.refuse(Code::kRefused,
+                    fmt::format("nothing was changed: only containers and root can reach the "
+                                "volumes of {}; run {} from an image, or add `user: root`",
+                                owner->service, c.wanted.service));
+  for (const HostConnection* host : c.seen.placement->targets)
+    if (host->hello.uid == 0 && !host->hello.closed_dir.empty())
+      return c.refuse(
+          Code::kRefused,
+          fmt::format("nothing was changed: {0} would get an account of its own, which cannot "
+                      "enter {1} on {2}; run 'chmod o+x {1}' there, or name a `user`",
+                      c.wanted.service, host->hello.closed_dir, host->name));
 }
 
 void formerHostsAreListed(Check& c) {
@@ -384,6 +398,7 @@ constexpr CheckRow kChecks[] = {
     {Known::kPlan,       Applies::kToSpec,  Severity::kRefusal,  procfileEditsTakeEffect},
     {Known::kPlan,       Applies::kToSpec,  Severity::kRefusal,  buildFitsCluster},
     {Known::kPlan,       Applies::kToSpec,  Severity::kRefusal,  maintenanceIsUndisturbed},
+    {Known::kPlan,       Applies::kToSpec,  Severity::kRefusal,  defaultUserCanRun},
     {Known::kPlan,       Applies::kToSpec,  Severity::kWarning,  hostsAreSetUp},
     {Known::kPlan,       Applies::kToSpec,  Severity::kWarning,  dataIsKept},
     {Known::kPlan,       Applies::kToSpec,  Severity::kWarning,  releaseIsNewer},

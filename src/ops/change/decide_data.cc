@@ -17,10 +17,9 @@ namespace cctl::ops {
 void dataIsKept(Check& c) {
   const Planned& planned = c.planned();
   if (!planned.intent.stateful) {
-    auto warnings =
-        overlapWarnings(c.manifest(), overlappingIn(planned.plan), planned.snapshot.compared);
-    appendTo(warnings, leftDataWarnings(c.manifest(), planned.moves(), planned.snapshot.compared));
-    for (const DataWarning& one : warnings) c.warn(one.id.text(), one.text);
+    for (const DataWarning& one :
+         leftDataWarnings(c.manifest(), planned.moves(), planned.snapshot.compared))
+      if (!c.seen.plan->leaving_files.contains(one.id)) c.warn(one.id.text(), one.text);
     return;
   }
   for (const auto& [id, handover] : planned.intent.handovers)
@@ -41,8 +40,13 @@ void visitorsSeeOneData(Check& c) {
 
 void filesMoveAlong(Check& c) {
   for (const auto& [id, files] : c.seen.plan->leaving_files)
-    c.protectData(fmt::format("{} would move without its `shared` files, such as {}", id, files),
-                  "apply `stateful: true` to take them along, or pass --without-data");
+    if (keepsFiles(c.manifest()))
+      c.protectData(fmt::format("{} would move without its `shared` files, such as {}", id, files),
+                    "apply `stateful: true` to take them along, or pass --without-data");
+    else
+      c.protectData(fmt::format("{} would move without its files, such as {}", id, files),
+                    "apply `stateful: true` to take them along, or `stateful: false` if they do "
+                    "not matter, or pass --without-data");
 }
 
 void filesAreKnown(Check& c) {

@@ -7,6 +7,7 @@
 #include "ops/advice/refusals.h"
 #include "ops/artifacts/stage.h"
 #include "ops/backup/backups.h"
+#include "ops/change/default_user.h"
 #include "ops/change/first_deploy.h"
 #include "ops/change/image_user.h"
 #include "ops/change/observe_intent.h"
@@ -171,10 +172,12 @@ Result<SeenPlan> observeRollout(Operation& operation, const Wanted& all,
     intent.setting.values = seen.values.revision;
   }
   CCTL_CHECK(planWithAdvice(operation, all, wanted, intent, seen));
+  CCTL_CHECK(checkUserIsChosen(operation, wanted, seen.planned));
   CCTL_TRY(seen.planned.intent.awaiting_restore, findAwaitingRestore(operation, seen.planned));
   CCTL_TRY(const bool awaits_owner, awaitsOwner(operation, known, seen.planned));
   if (awaits_owner) seen.planned.intent.awaiting_restore = intent.instances;
-  if (markOtherImageUsers(operation, wanted, seen.planned.snapshot) ||
+  const bool has_lasting_files = markLastingFiles(operation, seen.planned);
+  if (markOtherImageUsers(operation, wanted, seen.planned.snapshot) || has_lasting_files ||
       !seen.planned.intent.awaiting_restore.empty())
     seen.planned.plan = planChange(seen.planned.snapshot, seen.planned.intent);
   if (wanted.from_checkout) CCTL_CHECK(observeOrigin(operation, all, wanted, seen));

@@ -26,8 +26,8 @@ struct SpecPair {
 Result<std::optional<SpecPair>> fetchEditedSpecs(Operation& operation, const Intent& intent,
                                                  const Desired& desired,
                                                  const std::vector<HostName>& hosts) {
-  if (specDigest(*intent.setting.inventory, intent.manifest(), Version(desired.version)) ==
-      desired.spec_digest)
+  if (isSpecOf(*intent.setting.inventory, intent.manifest(), Version(desired.version),
+               desired.spec_digest))
     return std::nullopt;
   CCTL_TRY(Spec before, fetchSpec(operation, intent.service(), desired.spec_digest, hosts));
   CCTL_TRY(Spec after, parseSpec(intent.setting.spec()));
@@ -53,8 +53,11 @@ Result<Texts> changesBesideVersion(Operation& operation, const WantedService& wa
            fetchEditedSpecs(operation, intent, desired, hostsToAsk(inventory, desired)));
   if (edited && wanted.from_job) return differingSettings(edited->deployed, edited->desired);
   if (edited) return describeSettingChanges(edited->deployed, edited->desired);
-  RunSetting setting{&inventory, &wanted.manifest(), Version(desired.version), "",
-                     intent.setting.context};
+  // New defaults are no edit.
+  const std::optional<Spec> older = specWithOldDefaults(
+      inventory, wanted.manifest(), Version(desired.version), desired.spec_digest);
+  RunSetting setting{&inventory, older ? &older->manifest : &wanted.manifest(),
+                     Version(desired.version), "", intent.setting.context};
   // The same spec can still render differently: variables and hosts are not part of it.
   CCTL_TRY(const auto digest, readReleaseDigest(operation.registers, service, setting.version));
   setting.release_digest = digest.value_or("");
@@ -66,7 +69,8 @@ Result<Texts> changesBesideVersion(Operation& operation, const WantedService& wa
   CCTL_CHECK(compareWithToday(operation, setting, endpoints, observed));
   std::set<std::string> reasons;
   for (const ObservedInstance& one : observed)
-    reasons.insert(one.difference.reasons.begin(), one.difference.reasons.end());
+    if (!older || !one.difference.shim_only)
+      reasons.insert(one.difference.reasons.begin(), one.difference.reasons.end());
   Texts changes(reasons.begin(), reasons.end());
   if (intent.instances.size() < desired.placement.size())
     changes.push_back(fmt::format("{} instances instead of {}", intent.instances.size(),

@@ -80,7 +80,7 @@ struct SeenPlan {
   // and whether this one takes its place.
   std::map<ServiceName, bool> possible_former_names{};
   std::string split_files{};  // files that a second instance behind the route would lack
-  std::map<InstanceId, std::string> leaving_files{};  // `shared` files that a move would not copy
+  std::map<InstanceId, std::string> leaving_files{};  // lasting files that a move would not copy
   StorageEdits storage_edits{};           // edits of the manifest that would hide or drop files
   SeenSharing sharing{};                  // who else uses the data
   std::map<Placed, Error> uninspected{};  // instances whose files a guard needs, and could not see

@@ -33,7 +33,7 @@ SettingsMark markOfRollbackTo(const std::string& target, const SpecVersions& lef
 
 bool hasSettingsOf(const Inventory& inventory, const Manifest& manifest,
                    const RolloutTarget& spec) {
-  return specDigest(inventory, manifest, Version(spec.version)) == spec.spec;
+  return isSpecOf(inventory, manifest, Version(spec.version), spec.spec);
 }
 
 RolloutTarget decidedSpec(const Desired& desired) {

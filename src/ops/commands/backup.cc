@@ -90,8 +90,8 @@ std::string howToDeployEdits(const ServiceName& service) {
 // get no other edit, because a restore deploys none.
 Sent sentByRestore(Operation& operation, const RunSetting& deployed, const Manifest& now) {
   const Inventory& inventory = operation.inventory();
+  if (isSpecOf(inventory, now, deployed.version, deployed.digest())) return {};
   const std::string today = canonicalSpec(inventory, now, deployed.version);
-  if (today == deployed.spec()) return {};
   const Result<Spec> before = parseSpec(deployed.spec());
   const Result<Spec> after = parseSpec(today);
   if (before && after && differsOnlyInPlace(*before, *after) &&

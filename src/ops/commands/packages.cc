@@ -62,7 +62,8 @@ std::vector<release::Requirement> packagesOf(const Inventory& inventory, const M
   if (manifest.backup) needs.push_back(packagedProgram("restic", "restic"));
   if (wish == PackageWish::kAlsoUseful && manifest.backup && manifest.backup->dump.empty())
     needs.push_back(packagedProgram("sqlite3", "sqlite3"));
-  if (manifest.hasAutoAccount()) needs.push_back(packagedProgram("useradd", "passwd"));
+  if (manifest.hasAutoAccount() && !manifest.has_default_user)
+    needs.push_back(packagedProgram("useradd", "passwd"));
   return needs;
 }
 

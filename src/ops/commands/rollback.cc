@@ -148,12 +148,13 @@ void readOpenChange(Earlier& earlier, bool is_named) {
 // has failed since.
 bool isAnyCrashing(Operation& operation, const ServiceName& process) {
   const Inventory& inventory = operation.inventory();
-  return std::ranges::any_of(inventory.processesOf(inventory.applicationOf(process)), [&](const ServiceName& one) {
-    const Result<Snapshot> snapshot = observeService(operation, one);
-    if (!snapshot) return false;
-    const std::vector<HostName> hosts = hostsOf(placementOf(one, snapshot->desired));
-    return stateOf(*snapshot, {hosts.begin(), hosts.end()}).has_crashed;
-  });
+  return std::ranges::any_of(
+      inventory.processesOf(inventory.applicationOf(process)), [&](const ServiceName& one) {
+        const Result<Snapshot> snapshot = observeService(operation, one);
+        if (!snapshot) return false;
+        const std::vector<HostName> hosts = hostsOf(placementOf(one, snapshot->desired));
+        return stateOf(*snapshot, {hosts.begin(), hosts.end()}).has_crashed;
+      });
 }
 
 Result<void> findEarlier(Operation& operation, bool has_version, bool is_named,
@@ -163,7 +164,8 @@ Result<void> findEarlier(Operation& operation, bool has_version, bool is_named,
   if (!has_version && !is_named && open.kind == OpenKind::kNone && !desired.good.empty()) {
     if (!interrupted) {
       CCTL_TRY(found.failed, triedInVain(operation, desired, found.service));
-      if (!found.failed.empty() && desired.good.size() > 1 && isAnyCrashing(operation, found.service))
+      if (!found.failed.empty() && desired.good.size() > 1 &&
+          isAnyCrashing(operation, found.service))
         found.failed.clear();
     } else if (!interrupted->hasTakenEffect(found.service, desired)) {
       found.failed = interrupted->holders.begin()->second.to;
@@ -336,8 +338,9 @@ Result<void> checkRoutesStayOpen(const DeployRequest& request, const Earlier& ea
   return {};
 }
 
-Result<WantedService> resolveProcess(Operation& operation, Operation& seen, const DeployRequest& request,
-                                     const Earlier& earlier, const GoodSpec& good, RollbackOutcome& outcome) {
+Result<WantedService> resolveProcess(Operation& operation, Operation& seen,
+                                     const DeployRequest& request, const Earlier& earlier,
+                                     const GoodSpec& good, RollbackOutcome& outcome) {
   auto fetched = findSpec(operation, earlier.service, good, earlier.hosts);
   if (!fetched && fetched.error().code == Code::kNotFound)
     fetched.error().message +=
@@ -474,7 +477,8 @@ Result<void> returnToTargets(Operation& operation, Operation& seen, Operation& r
     const Desired& desired = processes[i].desired;
     outcome.leaves_process |= !targets[i] && desired.placement.size() > desired.held.size();
     if (!targets[i]) continue;
-    CCTL_TRY(WantedService one, resolveProcess(operation, seen, request, processes[i], *targets[i], outcome));
+    CCTL_TRY(WantedService one,
+             resolveProcess(operation, seen, request, processes[i], *targets[i], outcome));
     CCTL_CHECK(resolveDeployedRelease(releases, one));
     const std::string digest = specDigest(*one.inventory, one.manifest(), one.version);
     // While this waited for the lock, say, another version may have come to a good end.
@@ -484,7 +488,7 @@ Result<void> returnToTargets(Operation& operation, Operation& seen, Operation& r
     warnOfHiddenValues(operation, one, outcome.settings);
     if (!version) warnOfSkippedChange(operation, processes[i], one.version);
     const Manifest* today = inventory.findService(one.service);
-    outcome.differs |= !today || specDigest(inventory, *today, one.version) != digest;
+    outcome.differs |= !today || !isSpecOf(inventory, *today, one.version, digest);
     wanted.add(std::move(one));
   }
   CCTL_TRY(wanted.services, chooseSharedInputs(&inventory, operation, std::move(wanted.services)));

@@ -9,6 +9,7 @@
 #include "model/core/text_diff.h"
 #include "model/render/secret_uses.h"
 #include "protocol/generation_spec.h"
+#include "protocol/shim_settings.h"
 
 namespace cctl::ops {
 namespace {
@@ -117,14 +118,16 @@ void addSettings(const GenerationSpec& running, const GenerationSpec& fresh, Dif
   say(running.argv == fresh.argv, "arguments");
   say(running.user == fresh.user, "user");
   say(running.ready == fresh.ready && running.live == fresh.live &&
-          running.start_timeout == fresh.start_timeout,
+          running.start_timeout == fresh.start_timeout &&
+          running.may_start_late == fresh.may_start_late,
       "health checks");
   say(sameLimits(running, fresh), "limits");
   say(running.umask == fresh.umask, "umask");
   say(running.boot_waits == fresh.boot_waits, "boot");
   say(running.restart == fresh.restart, "restart policy");
   say(running.stop_signal == fresh.stop_signal && running.stop_grace == fresh.stop_grace &&
-          running.stop_main_only == fresh.stop_main_only,
+          running.stop_main_only == fresh.stop_main_only &&
+          running.saving_grace == fresh.saving_grace,
       "how it is stopped");
   say(running.log_max_size == fresh.log_max_size && running.log_keep == fresh.log_keep,
       "log limits");
@@ -139,8 +142,12 @@ void addSettings(const GenerationSpec& running, const GenerationSpec& fresh, Dif
   say(running.data_of == fresh.data_of, "data_of");
   say(running.primary_probe == fresh.primary_probe, "primary");
   say(running.udp_ports == fresh.udp_ports, "port protocols");
-  say(running.links == fresh.links, "links");
-  say(running.container == fresh.container, "container settings");
+  say(running.links == fresh.links && running.links_waiting_once == fresh.links_waiting_once,
+      "links");
+  say(running.read_at_start == fresh.read_at_start, "on_change");
+  say(running.internal_ports == fresh.internal_ports, "who may connect to its ports");
+  say(protocol::withShimSettings(running, fresh).container == fresh.container,
+      "container settings");
   say(running.backup == fresh.backup, !running.backup ? "backups begin"
                                       : !fresh.backup ? "backups end"
                                                       : "backup settings");
@@ -161,47 +168,43 @@ bool sameForService(GenerationSpec a, const GenerationSpec& b) {
   a.secrets = b.secrets;
   a.facts = b.facts;
   a.needs = b.needs;
+  a.needs_at_start = b.needs_at_start;
   return a == b;
+}
+
+// What the shim can change without the process's help. A secret that only `dump` uses also decides
+// whether the config files are private.
+GenerationSpec updatedByShim(GenerationSpec running, const GenerationSpec& fresh) {
+  if (!protocol::checksNeedNewProcess(running, fresh))
+    running = protocol::withShimSettings(std::move(running), fresh);
+  if (std::exchange(running.backup, fresh.backup) != fresh.backup)
+    running.private_files = fresh.private_files;
+  return running;
 }
 
 // Whether Effects::reconfigure() turns the one into the other, so that no restart is needed.
 bool differsOnlyInConfig(GenerationSpec running, const GenerationSpec& fresh) {
   running.config = fresh.config;
-  running.backup = fresh.backup;
   running.private_files = running.private_files || fresh.private_files;
   if (fresh.check) running.check = fresh.check;
   if (fresh.pre_start) running.pre_start = fresh.pre_start;
   if (fresh.reload) running.reload = fresh.reload;
-  return sameForService(std::move(running), fresh);
+  return sameForService(updatedByShim(std::move(running), fresh), fresh);
 }
 
-// A secret that only `dump` uses also decides whether the config files are private.
-bool differsOnlyInBackup(const GenerationSpec& running, const GenerationSpec& fresh) {
-  if (running.backup == fresh.backup) return false;
-  GenerationSpec updated = running;
-  updated.backup = fresh.backup;
-  updated.private_files = fresh.private_files;
-  return sameForService(std::move(updated), fresh);
-}
-
-// A default that only the host or the version of clusterctl decides is no reason for a restart.
-// Version 0.4.0 gave an image the start timeout of any other service, and did not mark it.
+// What only the host or the release of clusterctl decides is no reason for a change.
 GenerationSpec withDefaultsOf(const GenerationSpec& running, GenerationSpec fresh) {
-  if (!running.unset) fresh.unset.reset();
   fresh.overlaps = running.overlaps;  // like the rest of `upgrade`, it concerns only a replacement
   if (running.backup && fresh.backup && running.backup->is_built_in && fresh.backup->is_built_in) {
     fresh.backup->dump = running.backup->dump;  // the shim runs its own scripts
     fresh.backup->load = running.backup->load;
   }
   if (!running.container || !fresh.container) return fresh;
-  const bool had_default = running.container->default_start_timeout ||
-                           running.start_timeout == GenerationSpec().start_timeout;
-  if (fresh.container->default_start_timeout && had_default)
+  if (fresh.container->default_start_timeout && running.container->default_start_timeout)
     fresh.start_timeout = running.start_timeout;
-  fresh.container->default_start_timeout = running.container->default_start_timeout;
   fresh.container->prefers_nat = running.container->prefers_nat;
   fresh.container->assets_version = running.container->assets_version;
-  fresh.application = running.application;  // version 0.4.0 has none
+  fresh.application = running.application;  // generations of 0.4.0 have none
   return fresh;
 }
 
@@ -263,7 +266,8 @@ std::string diffOf(const GenerationSpec& running, const GenerationSpec& fresh) {
   return text;
 }
 
-Difference differenceOf(const GenerationSpec& running, const GenerationSpec& rendered) {
+Difference differenceOf(const GenerationSpec& stored, const GenerationSpec& rendered) {
+  const GenerationSpec running = protocol::withUnsetApplied(stored);
   const GenerationSpec fresh = withDefaultsOf(running, rendered);
   Difference found;
   if (running.version != fresh.version)
@@ -275,12 +279,11 @@ Difference differenceOf(const GenerationSpec& running, const GenerationSpec& ren
   addEnvironment(running, fresh, found);
   addPorts(running, fresh, found);
   addSettings(running, fresh, found);
-  if (found.reasons.empty() && running.unset != fresh.unset)
-    found.reasons.emplace_back("defaults for health checks, restarts or links");
   if (found.reasons.empty() && !sameForService(running, fresh))
     found.reasons.emplace_back("settings");
   found.config_only = !found.empty() && differsOnlyInConfig(running, fresh);
-  found.backup_only = differsOnlyInBackup(running, fresh);
+  found.shim_only = !found.empty() && sameForService(updatedByShim(running, fresh), fresh);
+  found.changes_user = running.user != fresh.user;
   if (running.container && fresh.container)
     found.new_volumes = volumesOverLayer(*running.container, *fresh.container);
   return found;

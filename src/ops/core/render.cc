@@ -6,7 +6,6 @@
 #include "base/digest.h"
 #include "model/config/limits.h"
 #include "model/config/spec.h"
-#include "model/config/unset_keys.h"
 #include "model/core/host_paths.h"
 #include "model/core/secrets.h"
 #include "model/render/links.h"
@@ -51,19 +50,29 @@ protocol::Probe encodeProbe(const Probe& probe, const std::vector<std::string>& 
   return {};
 }
 
+// The name of the user behind GenerationSpec::user.
+std::string resolveUser(const HostConnection& host, const std::string& user) {
+  if (!user.empty()) return user;
+  return host.hello.default_user.empty() ? host.hello.user : host.hello.default_user;
+}
+
 void encodeManifest(const Inventory& inventory, const Manifest& manifest,
                     protocol::GenerationSpec& spec) {
-  spec.user = inventory.userOf(manifest);
   for (const Port& port : manifest.ports)
     if (port.socket) spec.sockets.push_back(port.name);
   for (const Port& port : manifest.ports)
     if (port.udp) spec.udp_ports.push_back(port.name);
   spec.start_timeout = manifest.health.start_timeout;
-  spec.unset = unsetKeysOf(manifest);
+  spec.may_start_late = manifest.health.may_start_late;
+  for (const ServiceLink& link : manifest.links)
+    if (link.waits_once) spec.links_waiting_once.push_back(link.name);
+  for (const auto& [needed, action] : manifest.default_on_change)
+    if (action != OnChange::kReload) spec.read_at_start.push_back(needed.str());
   const Restart& restart = manifest.restart;
   spec.restart = {encodePolicy(restart.policy), restart.backoff_first, restart.backoff_most,
                   restart.limit_count, restart.limit_window};
   spec.restart.unlimited = restart.unlimited;
+  spec.restart.retries_slowly = restart.retries_slowly;
   if (restart.memory) {
     spec.restart.memory_above = restart.memory->above;
     spec.restart.memory_for = restart.memory->duration;
@@ -71,6 +80,7 @@ void encodeManifest(const Inventory& inventory, const Manifest& manifest,
   spec.stop_main_only = manifest.stop.main_only;
   spec.stop_signal = manifest.stop.signal;
   spec.stop_grace = manifest.stop.grace;
+  spec.saving_grace = manifest.stop.saving_grace;
   spec.limit_nofile = manifest.limits.nofile;
   spec.limit_nproc = manifest.limits.nproc;
   spec.limit_core = manifest.limits.core;
@@ -83,7 +93,6 @@ void encodeManifest(const Inventory& inventory, const Manifest& manifest,
   spec.log_max_size = manifest.logs.max_size;
   spec.log_keep = manifest.logs.keep;
   spec.log_mode = manifest.logs.mode;
-  if (!spec.log_mode && manifest.user == kAutoUser) spec.log_mode = 0640;
   if (const auto& schedule = manifest.schedule)
     spec.schedule = protocol::JobSchedule{schedule->cron, schedule->timezone, schedule->timeout};
   spec.shared = manifest.shared;
@@ -109,9 +118,15 @@ void encodeCommands(const Manifest& manifest, const Rendered& rendered,
   spec.ready = encodeProbe(health.ready, rendered.ready_exec);
   spec.ready.timeout = health.ready_timeout;
   spec.ready.interval = health.ready_interval;
-  if (const auto& live = health.live)
-    spec.live = protocol::Liveness{encodeProbe(live->probe, rendered.live_exec), live->interval,
-                                   live->timeout, live->failures};
+  spec.ready.repeats_by_default = health.repeats_by_default;
+  spec.ready.awaits_listener = health.awaits_listener;
+  if (const auto& live = health.live) {
+    spec.live = {.probe = encodeProbe(live->probe, rendered.live_exec),
+                 .interval = live->interval,
+                 .failures = live->failures,
+                 .is_patient = !live->timeout};
+    if (live->timeout) spec.live->timeout = *live->timeout;
+  }
   spec.workdir = rendered.workdir;
   spec.pre_start = timed(manifest.hooks.pre_start, rendered.pre_start);
   spec.check = timed(manifest.check, rendered.check);
@@ -178,6 +193,11 @@ void addSecretsOfRunning(const GenerationRequestInput& input, const HostName& ho
 }
 
 }  // namespace
+
+std::string accountOn(const HostConnection& host, const Inventory& inventory,
+                      const Manifest& manifest) {
+  return manifest.has_default_user && host.hello.uid != 0 ? "" : inventory.userOf(manifest);
+}
 
 Result<EndpointsByService> endpointsFor(registry::Registers& registers, const Manifest& manifest) {
   EndpointsByService all;
@@ -262,6 +282,7 @@ static Result<OneOffRendering> renderWithHooks(const HostConnection& host,
   spec.ports = input.ports;
   for (RenderedFile& file : rendered.files)
     spec.config.push_back({file.path, fmt::format("{:04o}", file.mode), std::move(file.content)});
+  spec.user = accountOn(host, *input.inventory, *input.manifest);
   encodeManifest(*input.inventory, *input.manifest, spec);
   encodeCommands(*input.manifest, rendered, spec);
   if (input.manifest->hasPrivateNetwork() && !spec.ports.empty())
@@ -318,6 +339,10 @@ Result<protocol::GenerationSpec> renderToday(const HostConnection& host,
       return fail(toError({*problem}));
   CCTL_TRY(protocol::GenerationSpec fresh, renderGeneration(host, input));
   addSecretsOfRunning(input, host.name, running, fresh);
+  // Naming the user that it has changes nothing.
+  if (!running.service.empty() && !running.container && !fresh.container &&
+      resolveUser(host, running.user) == resolveUser(host, fresh.user))
+    fresh.user = running.user;
   return fresh;
 }
 

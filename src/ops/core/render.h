@@ -12,6 +12,10 @@ namespace cctl::ops {
 
 using EndpointsByService = std::map<ServiceName, std::vector<Endpoint>>;
 
+// GenerationSpec::user of the service on this host.
+std::string accountOn(const HostConnection& host, const Inventory& inventory,
+                      const Manifest& manifest);
+
 // The endpoints of all that the service depends on, from the registers, except drained ones.
 [[nodiscard]] Result<EndpointsByService> endpointsFor(registry::Registers& registers,
                                                       const Manifest& manifest);

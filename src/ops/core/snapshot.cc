@@ -115,6 +115,7 @@ ObservedInstance observedFrom(const HostName& host, const protocol::InstanceStat
   observed.has_lapsed = status.hasLapsed();
   observed.is_impaired = status.isImpaired();
   observed.runs = status.runs;
+  observed.finishes_run = status.finishes_run;
   return observed;
 }
 

@@ -13,6 +13,7 @@ namespace cctl::ops {
 // Why dependent services are reconfigured.
 enum class Why {
   kProposed,   // a change that is rolled back if a dependent service fails with it
+  kRollback,   // the same, but only a service with `on_change` can undo it
   kChanged,    // a change that stays
   kRestored,   // the earlier endpoints are back
   kLookedFor,  // no change; it completes one that an earlier command did not finish
@@ -31,6 +32,7 @@ struct Reaction {
 struct StaleInstance : OldGeneration {
   bool is_lost = false;                // none of the endpoints in its files serves
   std::vector<ServiceName> emptied{};  // dependencies whose last endpoint leaves its config
+  bool needs_only_files = false;       // whatever the reaction is
 };
 
 struct Renderings {

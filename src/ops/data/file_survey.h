@@ -18,6 +18,8 @@ class FileSurvey {
   // One file of each path, for each instance that has any, such as "uploads/1.png on host1". Logs
   // and caches do not count.
   std::string nameFiles(const Placement& instances, const std::vector<std::string>& paths);
+  // The same for the whole data directory of one instance, except these paths.
+  std::string nameFilesBeside(const Placed& where, const std::vector<std::string>& skipped);
 
   const std::map<Placed, Error>& failures() const { return failures_; }
 

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "model/config/defaults.h"
 #include "model/core/lasting_paths.h"
 #include "model/render/render.h"
 #include "ops/advice/remedies.h"
@@ -28,6 +29,11 @@ bool keepsFiles(const Manifest& manifest) {
   if (manifest.isGuest()) return false;
   return manifest.stateful ||
          (!lastingPaths(manifest.shared).empty() && manifest.source.find("stateful") == nullptr);
+}
+
+bool mayHideState(const Manifest& manifest) {
+  return manifest.source.find("stateful") == nullptr && !manifest.failover && !manifest.isGuest() &&
+         !manifest.container && !isBuiltIn(manifest.service);
 }
 
 std::string inheritedStorageWarning(const Inventory& inventory, const Manifest& manifest) {

@@ -27,3 +27,5 @@ std::string linesToKeep(const protocol::LayerDatabases& all, const Manifest* man
 std::vector<std::string> storagePathsNamedBy(const Inventory& inventory, const Manifest& manifest);
 
 }  // namespace cctl::ops
+// Its manifest does not say whether the files in its data directory matter.
+bool mayHideState(const Manifest& manifest);

@@ -202,8 +202,6 @@ Remedies forFinding(const Inventory& inventory, const Finding& finding) {
                       "and what `dump` names",
                       stepOf(Remedy::kBackUp, finding.names.front()).command,
                       stepOf(Remedy::kVerifyBackup, finding.names.front()).command));
-    case Trouble::kOldDefaults:
-      return byHand("their next replacement changes that, such as: clusterctl " + finding.detail);
     case Trouble::kContainers:
       return byHand("see the hosts' requirements in docs/containers.md");
     case Trouble::kExposedPort:

@@ -60,26 +60,3 @@ enum class Trouble {
   kNoRestic,       // names: services with `backup` that may run there
   kNoBackup,       // of no host; names: stateful services that do not set `backup`
   kEmptyBackup,    // names: instances
-  kOldDefaults,    // names: services with a generation from before 0.6.0; detail: a command
-  kContainers,     // detail: what a trial start showed, in the shim's words
-  kExposedPort,    // detail: the problem and its remedy
-  kClosedPort,     // the same
-  kProblem,        // of the common list; names: its subject; detail: its cause
-  kDamaged,        // detail: what, in the shim's words
-};
-
-enum class Level { kWarning, kBad };
-
-struct Finding {
-  HostName host;  // empty: of the whole cluster
-  Trouble trouble;
-  Level level = Level::kWarning;
-  std::string detail;
-  std::vector<std::string> names;
-  uint64_t amount = 0;
-  uint64_t limit = 0;
-  Cause cause = Cause::kUnspecified;  // of the error in `detail`
-  Remedies next{};                    // if its source has chosen them; see forFinding()
-};
-
-}  // namespace cctl::ops

@@ -3,6 +3,7 @@
 #include <csignal>
 
 #include "ops/core/probe.h"
+#include "protocol/shim_settings.h"
 
 namespace cctl::ops {
 namespace {
@@ -79,6 +80,15 @@ Result<protocol::StopReply> Effects::stop(const Placed& where, int generation, i
   return sendSlow<protocol::StopReply>(operation_.fleet, where.host, request, nullptr);
 }
 
+Result<protocol::StopReply> Effects::stopAfterRun(const Placed& where, int generation) const {
+  const protocol::StopRequest request{.instance = operation_.ref(where.instance),
+                                      .generation = generation,
+                                      .hold = false,
+                                      .caller = caller(),
+                                      .after_run = true};
+  return sendSlow<protocol::StopReply>(operation_.fleet, where.host, request, nullptr);
+}
+
 Result<protocol::StopReply> Effects::hold(const Placed& where, const CancelToken* cancel,
                                           const std::string& by) const {
   protocol::StopRequest request{operation_.ref(where.instance), 0, true, caller()};
@@ -121,26 +131,31 @@ protocol::ReconfigureRequest Effects::rewriting(const Placed& where,
   request.private_files = files.private_files;
   request.sets_backup = true;
   request.backup = files.backup;
-  // Send the spec only with `reload` or `backup`. No other service can change its spec within a
-  // generation.
-  if (files.reload || files.reload_signal != 0 || files.backup) {
-    request.spec_digest = files.spec_digest;
-    request.facts = files.facts;
-  }
+  request.spec_digest = files.spec_digest;
+  request.facts = files.facts;
+  request.shim_settings = protocol::shimSettingsOf(files);
   return request;
 }
 
 Result<void> Effects::reconfigure(const Placed& where, const protocol::GenerationSpec& files,
-                                  int signal) const {
+                                  int signal, bool tries_checks) const {
+  constexpr int kTrialAttempts = 3;
   protocol::ReconfigureRequest request = rewriting(where, files);
   request.signal = signal;
+  request.tries_checks = tries_checks;
   Millis timeout = kRequestTimeout;
   for (const auto& command : {files.check, files.reload})
     if (command) timeout += command->timeout;
-  CCTL_CHECK(atHost<protocol::Empty>(
-      operation_.fleet, where.host, [&](HostConnection& host) -> Result<protocol::Empty> {
-        return host.shim->call<protocol::Empty>(request, Deadline::in(timeout));
+  // An image's own check may take 30 s.
+  if (tries_checks) timeout += kTrialAttempts * files.ready.timeout.value_or(Millis(30'000));
+  if (tries_checks && files.live)
+    timeout += kTrialAttempts * std::max(files.live->interval, files.live->timeout);
+  CCTL_TRY(
+      const auto reply,
+      atHost<protocol::ReconfigureReply>(operation_.fleet, where.host, [&](HostConnection& host) {
+        return host.shim->call<protocol::ReconfigureReply>(request, Deadline::in(timeout));
       }));
+  if (!reply.postponed.empty()) operation_.events.warning(where.instance.text(), reply.postponed);
   return {};
 }
 

@@ -63,6 +63,8 @@ class Effects {
   // Stops one generation. A boot then starts `back_to`, if no other generation runs.
   [[nodiscard]] Result<protocol::StopReply> stop(const Placed& where, int generation,
                                                  int back_to = 0, bool in_handover = false) const;
+  // The same for a job, whose run goes on to its end.
+  [[nodiscard]] Result<protocol::StopReply> stopAfterRun(const Placed& where, int generation) const;
   // Stops all generations until the next start, also across boots. `by` names another operator
   // whose stop this repeats.
   [[nodiscard]] Result<protocol::StopReply> hold(const Placed& where,
@@ -76,7 +78,7 @@ class Effects {
   // Replaces the generation's config. Unless `signal` is 0, it then reloads the process as its
   // `reload` says, or else by that signal. If `check` or `reload` fails, the old config stays.
   [[nodiscard]] Result<void> reconfigure(const Placed& where, const protocol::GenerationSpec& files,
-                                         int signal) const;
+                                         int signal, bool tries_checks = false) const;
 
   // Makes the registers and the service's hosts refuse the previous holder of the lock.
   [[nodiscard]] Result<void> fence() const;

@@ -93,7 +93,7 @@ bool reportFollowing(Operation& operation, const ServiceName& service, Why why,
   return !waitsForNext(result.error().code);
 }
 
-Result<void> reconfigureDependents(Operation& operation, const ServiceName& service, Why why) {
+Result<void> reconfigureDependents(Operation& operation, const ServiceName& service, Why cause) {
   const Result<const ServiceMap*> deployed = servicesAsDeployed(operation);
   if (!deployed) {
     warnOfUnchecked(operation, service, deployed.error());
@@ -105,6 +105,10 @@ Result<void> reconfigureDependents(Operation& operation, const ServiceName& serv
   for (const OnChange action : {OnChange::kNone, OnChange::kReload, OnChange::kRestart})
     for (const ServiceName& name : directDependants(*services, service)) {
       if (actionFor(services->at(name), service) != action) continue;
+      Why why = cause;
+      if (cause == Why::kRollback)
+        why =
+            services->at(name).default_on_change.contains(service) ? Why::kChanged : Why::kProposed;
       const Result<Reconciled> done =
           observeAndReconcile(operation, name, followPolicy({action, why}));
       if (const Result<void> result = resultOfFollowing(done);

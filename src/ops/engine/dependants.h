@@ -16,6 +16,6 @@ bool reportFollowing(Operation& operation, const ServiceName& service, Why why,
 // its own endpoints, so its dependents follow in turn. One that fails vetoes a kProposed change,
 // and is otherwise a warning.
 [[nodiscard]] Result<void> reconfigureDependents(Operation& operation, const ServiceName& service,
-                                                 Why why);
+                                                 Why cause);
 
 }  // namespace cctl::ops

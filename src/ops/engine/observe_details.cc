@@ -59,6 +59,7 @@ Result<std::vector<StaleInstance>> findStaleOf(const Observed& of, const Reactio
     StaleInstance& one =
         stale.emplace_back(StaleInstance{{placed.instance, placed.host, status.generation,
                                           status.state == protocol::InstanceState::kReady}});
+    one.needs_only_files = !mustNotifyProcess(of.manifest, *running, fresh.needs);
     one.is_lost = reaction.why != Why::kProposed && knowsNoneThatServes(running->needs, endpoints);
     for (const auto& [service, list] : endpoints)
       if (list.empty() && std::ranges::count(running->needs, service.str()) == 0)
@@ -112,8 +113,9 @@ Result<bool> staysReady(const Observed& of, const Placement& placement) {
 Result<void> observeAcceptance(const Observed& of, Renderings& found) {
   const Snapshot& snapshot = of.snapshot;
   std::vector<StaleInstance> running = found.stale;
-  std::erase_if(running,
-                [&](const StaleInstance& one) { return staysStopped(snapshot, one.place()); });
+  std::erase_if(running, [&](const StaleInstance& one) {
+    return one.needs_only_files || staysStopped(snapshot, one.place());
+  });
   if (running.empty() || found.is_postponed || found.reaction.action == OnChange::kNone ||
       snapshot.desired.refused_endpoints != found.digest ||
       std::ranges::any_of(running, &StaleInstance::is_lost))

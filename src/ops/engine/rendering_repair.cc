@@ -65,7 +65,8 @@ FollowProgress beginFollowing(const Execution& run, const Snapshot& snapshot) {
     if (staysStopped(snapshot, one.place()))
       stopped.push_back(one);
     else if (!renderings.is_postponed)
-      (action == OnChange::kNone ? only_files : progress.pending).push_back(one);
+      (action == OnChange::kNone || one.needs_only_files ? only_files : progress.pending)
+          .push_back(one);
   }
   progress.result = runBatch(run, snapshot, OnChange::kNone, only_files, progress);
   // A stopped instance has no clients, so its full disk must not undo the other service's change.

@@ -93,4 +93,7 @@ inline std::optional<Error> joinErrors(const std::vector<Result<void>>& results)
                                         const std::vector<OldGeneration>& members,
                                         const Progress& progress);
 
+// For an instance that was killed while it may have saved its data. The change goes on.
+InstanceFailure cutSaveOf(const Placed& where);
+
 }  // namespace cctl::ops

@@ -15,7 +15,10 @@
 namespace cctl::ops {
 namespace {
 
-Why reasonOf(const Execution& run) { return run.limits.vetoable ? Why::kProposed : Why::kChanged; }
+Why reasonOf(const Execution& run) {
+  if (!run.limits.vetoable) return Why::kChanged;
+  return run.limits.is_rollback ? Why::kRollback : Why::kProposed;
+}
 
 // Pushes the endpoints to the hosts, and has dependent services reconfigured. An empty list that
 // `is_temporary` is of no use to a dependent service, which would have to follow twice.

@@ -30,6 +30,7 @@ struct Attempt {
   std::optional<Running> running{};  // also after a failure, so that it can be undone
   std::optional<InstanceFailure> failure{};
   std::vector<std::string> not_limited{};  // limits that its host cannot apply, and why
+  bool cut_save = false;                   // see protocol::StopReply
 };
 
 template <typename Item, typename Try>
@@ -46,7 +47,7 @@ void addAttempt(const InstanceId& id, Attempt attempt, Results& results) {
   if (attempt.failure) results.failures.push_back(std::move(*attempt.failure));
 }
 
-int reloadSignalOf(const ObservedInstance& one) { return one.difference.backup_only ? 0 : SIGHUP; }
+int reloadSignalOf(const ObservedInstance& one) { return one.difference.shim_only ? 0 : SIGHUP; }
 
 Result<protocol::StartReply> startNew(const Execution& run, const Placed& where,
                                       const std::vector<int>& avoid,
@@ -288,13 +289,16 @@ StepResult perform(const Execution& run, const RestartStep& step, const Progress
   std::vector<Attempt> attempts = attemptEach(
       run, step.items, others_serve ? run.operation.fleet.forks() : 1,
       [&](const OldGeneration& old) {
-        return attemptFrom(run, old.place(),
-                           run.effects.restart(old.place(), nullptr, cancelWithoutLock(run)));
+        const auto reply = run.effects.restart(old.place(), nullptr, cancelWithoutLock(run));
+        Attempt attempt = attemptFrom(run, old.place(), reply);
+        attempt.cut_save = reply && reply->cut_save;
+        return attempt;
       });
   StepResult result;
   for (size_t i = 0; i < attempts.size(); ++i) {
     const OldGeneration& old = step.items[i];
     if (busy.contains(old.id)) reportEndedRun(run, old.place(), result.results);
+    if (attempts[i].cut_save) result.results.late_failures.push_back(cutSaveOf(old.place()));
     std::optional<InstanceFailure>& failure = attempts[i].failure;
     if (failure && run.lease != nullptr && !run.manifest().isReplicaSet() &&
         !readyFor(run.operation.fleet, old.place())) {
@@ -314,7 +318,8 @@ StepResult perform(const Execution& run, const ReloadStep& step, const Progress&
   const auto before = forEachOf<Running>(run.operation.fleet, step.items, [&](const auto& one) {
     Running running{one.host, one.generation, one.version, one.ports, one.restarts};
     running.is_reloaded = true;
-    running.was_impaired = one.is_impaired || failedRecheck(run, one.id, running);
+    running.was_impaired =
+        one.is_impaired || (!one.difference.shim_only && failedRecheck(run, one.id, running));
     return running;
   });
   const auto previous = forEachOf<protocol::GenerationSpec>(
@@ -324,11 +329,10 @@ StepResult perform(const Execution& run, const ReloadStep& step, const Progress&
         CCTL_TRY(auto running, generationOn(run.operation, where, one.generation));
         CCTL_TRY(const auto fresh,
                  renderFor(run, where, one.generation, running.ports, *endpoints));
-        CCTL_CHECK(run.effects.reconfigure(where, fresh, reloadSignalOf(one)));
+        CCTL_CHECK(run.effects.reconfigure(where, fresh, reloadSignalOf(one), step.tries_checks));
         run.operation.events.step(
             one.id.text(),
-            fmt::format("{} on {}",
-                        one.difference.backup_only ? "backup settings updated" : "reloaded",
+            fmt::format("{} on {}", one.difference.shim_only ? "settings updated" : "reloaded",
                         one.host));
         return running;
       });
@@ -352,7 +356,7 @@ StepResult perform(const Execution& run, const RevertStep& step, const Progress&
         const auto previous = progress.results.previous_configs.find(one.id);
         if (previous == progress.results.previous_configs.end()) return {};
         const Placed where{one.id, one.host};
-        if (readyFor(run.operation.fleet, where))
+        if (one.difference.shim_only || readyFor(run.operation.fleet, where))
           return run.effects.reconfigure(where, previous->second, reloadSignalOf(one));
         CCTL_TRY(const auto reply, run.effects.restart(where, &previous->second));
         if (reply.state == protocol::InstanceState::kReady) return {};

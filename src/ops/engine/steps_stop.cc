@@ -47,6 +47,15 @@ void warnOfKill(const Execution& run, const OldGeneration& old) {
 
 }  // namespace
 
+InstanceFailure cutSaveOf(const Placed& where) {
+  return {.id = where.instance,
+          .host = where.host,
+          .problem =
+              "it was killed 5 minutes after its stop signal, so it may not have saved its "
+              "data; make it exit on `stop.signal`, or set `stop.grace`",
+          .is_renewed = true};
+}
+
 StepResult perform(const Execution& run, const MarkStep& step, const Progress& /*progress*/) {
   const Held held{run.operation.identity.text(), run.operation.runtime().wall()};
   const auto recorded = recordEdit(run.operation, run.service(), recordRequest(step, held));
@@ -61,16 +70,20 @@ StepResult perform(const Execution& run, const MarkStep& step, const Progress& /
 
 // A generation on a lost host is an orphan, which is removed when the host returns.
 StepResult perform(const Execution& run, const StopStep& step, const Progress& progress) {
-  if (!awaitJobRuns(run, step.items).empty() && run.operation.isCancelled())
+  if (!step.after_runs && !awaitJobRuns(run, step.items).empty() && run.operation.isCancelled())
     return {.error = Error{Code::kCancelled, "interrupted"}};
   const auto replies = forEachOf<protocol::StopReply>(
       run.operation.fleet, step.items,
       [&](const OldGeneration& old) -> Result<protocol::StopReply> {
         CCTL_TRY(const auto reply,
-                 run.effects.stop(old.place(), old.generation, 0, step.in_handover));
-        if (reply.killed) warnOfKill(run, old);
-        run.operation.events.step(old.id.text(),
-                                  fmt::format("old process stopped on {}", old.host));
+                 step.after_runs
+                     ? run.effects.stopAfterRun(old.place(), old.generation)
+                     : run.effects.stop(old.place(), old.generation, 0, step.in_handover));
+        if (reply.killed && !reply.cut_save) warnOfKill(run, old);
+        run.operation.events.step(
+            old.id.text(), reply.run_goes_on
+                               ? fmt::format("its run on {} goes on with the old version", old.host)
+                               : fmt::format("old process stopped on {}", old.host));
         return reply;
       });
   StepResult result;
@@ -78,6 +91,8 @@ StepResult perform(const Execution& run, const StopStep& step, const Progress& p
   for (size_t i = 0; i < replies.size(); ++i) {
     const OldGeneration& old = step.items[i];
     if (replies[i] && replies[i]->ended_run) reportEndedRun(run, old.place(), result.results);
+    if (replies[i] && replies[i]->cut_save)
+      result.results.late_failures.push_back(cutSaveOf(old.place()));
     if (replies[i]) continue;
     InstanceFailure failure = failureOf(old.id, old.host, replies[i].error());
     if (!failure.unreachable && !run.limits.recovery) {
@@ -97,14 +112,18 @@ StepResult perform(const Execution& run, const HoldStep& step, const Progress& /
   awaitJobRuns(run, currentGenerations(step.items));
   std::mutex mutex;
   Placement ended_runs;
+  Placement cut_saves;
   StepResult result = signalEach(run, step.items, [&](const Placed& one) -> Result<std::string> {
     const Timer timer(run.operation.runtime());
     CCTL_TRY(const auto reply, run.effects.hold(one, cancelWithoutLock(run), step.by));
-    if (const std::lock_guard lock(mutex); reply.ended_run) ended_runs.push_back(one);
+    const std::lock_guard lock(mutex);
+    if (reply.ended_run) ended_runs.push_back(one);
+    if (reply.cut_save) cut_saves.push_back(one);
     return fmt::format("stopped on {}{}", one.host,
                        reply.killed ? ", killed after " + humanDuration(timer.elapsed()) : "");
   });
   for (const Placed& one : ended_runs) reportEndedRun(run, one, result.results);
+  for (const Placed& one : cut_saves) result.results.late_failures.push_back(cutSaveOf(one));
   return result;
 }
 
@@ -157,6 +176,7 @@ StepResult perform(const Execution& run, const ForgetStep& step, const Progress&
     const OldGeneration& old = step.items[i];
     if (removed[i]) {
       if (removed[i]->ended_run) reportEndedRun(run, old.place(), result.results);
+      if (removed[i]->cut_save) result.results.late_failures.push_back(cutSaveOf(old.place()));
       result.results.removed.push_back({old.id, old.host});
       run.operation.events.step(old.id.text(), fmt::format("removed from {}{}", old.host,
                                                            removed[i]->killed ? ", killed" : ""));
@@ -186,10 +206,13 @@ StepResult perform(const Execution& run, const DiscardStep& step, const Progress
 }
 
 StepResult perform(const Execution& run, const CopyDataStep& step, const Progress& /*progress*/) {
-  const std::string user = run.setting.inventory->userOf(run.manifest());
-  for (const Move& move : step.items)
-    if (const Result<void> copied = copyData(run.effects, move, user); !copied)
+  for (const Move& move : step.items) {
+    const Result<void> copied = run.operation.fleet.await(move.to).and_then([&](const auto* host) {
+      return copyData(run.effects, move, accountOn(*host, *run.setting.inventory, run.manifest()));
+    });
+    if (!copied)
       return {.error = copied.error().context(fmt::format("cannot copy the data of {}", move.id))};
+  }
   return {};
 }
 

@@ -1,7 +1,9 @@
 #include "ops/placement/placement_risks.h"
 
+#include "model/config/unset_keys.h"
 #include "ops/core/probe.h"
 #include "ops/data/storage_warnings.h"
+#include "ops/plan/handovers.h"
 #include "ops/state/operator_state.h"
 #include "protocol/diagnostics.h"
 
@@ -17,6 +19,12 @@ bool answersHost(Operation& operation, const HostName& asking, const Endpoint& e
   const auto reply =
       askHost<protocol::ReachReply>(operation.fleet, asking, request, operation.cancel);
   return reply && !reply->answering.empty();
+}
+
+bool hasDataAt(const Placed& where, const Snapshot& snapshot) {
+  return std::ranges::any_of(snapshot.generations(), [&](const ObservedInstance& one) {
+    return one.id == where.instance && one.host == where.host && one.has_data;
+  });
 }
 
 }  // namespace
@@ -48,12 +56,35 @@ std::set<HostName> findUnlistedHosts(Operation& operation, const Planned& planne
 std::map<InstanceId, std::string> findLeavingFiles(FileSurvey& survey, const Planned& planned) {
   const Manifest& manifest = planned.intent.manifest();
   std::map<InstanceId, std::string> leaving;
-  if (planned.intent.stateful || !keepsFiles(manifest)) return leaving;
-  for (const Move& move : planned.moves())
-    if (std::string files = survey.nameFiles({{move.id, move.from}}, lastingPathsOf(manifest));
-        !files.empty())
-      leaving[move.id] = std::move(files);
+  if (planned.intent.stateful) return leaving;
+  for (const Move& move : planned.moves()) {
+    const Placed from{move.id, move.from};
+    std::string files;
+    if (keepsFiles(manifest))
+      files = survey.nameFiles({from}, lastingPathsOf(manifest));
+    else if (mayHideState(manifest) && hasDataAt(from, planned.snapshot))
+      files = survey.nameFilesBeside(from, manifest.shared);
+    if (!files.empty()) leaving[move.id] = std::move(files);
+  }
   return leaving;
+}
+
+bool markLastingFiles(Operation& operation, Planned& planned) {
+  const Manifest& manifest = planned.intent.manifest();
+  if (!mayHideState(manifest) || setsKey(manifest, "upgrade.order")) return false;
+  const Placement overlapping = overlappingIn(planned.plan);
+  std::vector<ObservedInstance*> old;
+  for (ObservedInstance& one : planned.snapshot.compared)
+    if (one.has_data && std::ranges::count(overlapping, Placed{one.id, one.host}) > 0)
+      old.push_back(&one);
+  operation.runtime().forEach(old.size(), operation.fleet.forks(), [&](size_t i) {
+    FileSurvey survey(operation);
+    // A directory that cannot be inspected is not known to be free of them.
+    old[i]->has_lasting_files =
+        !survey.nameFilesBeside({old[i]->id, old[i]->host}, manifest.shared).empty() ||
+        !survey.failures().empty();
+  });
+  return std::ranges::any_of(old, &ObservedInstance::has_lasting_files);
 }
 
 }  // namespace cctl::ops

@@ -18,3 +18,7 @@ std::set<HostName> findUnlistedHosts(Operation& operation, const Planned& planne
 std::map<InstanceId, std::string> findLeavingFiles(FileSurvey& survey, const Planned& planned);
 
 }  // namespace cctl::ops
+
+// Sets ObservedInstance::has_lasting_files of the instances that the plan would run twice. True if
+// it must be made again.
+bool markLastingFiles(Operation& operation, Planned& planned);

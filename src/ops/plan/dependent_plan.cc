@@ -5,6 +5,8 @@
 #include "ops/advice/remedies.h"
 #include "ops/serving/availability.h"
 #include "ops/serving/serving.h"
+#include "protocol/generation_spec.h"
+#include "protocol/needs.h"
 
 namespace cctl::ops {
 namespace {
@@ -28,9 +30,31 @@ void addForeseen(const std::vector<DependantChange>& more, std::vector<Dependant
 }
 
 OnChange actionFor(const Manifest& manifest, const ServiceName& dependency) {
-  const auto found = manifest.on_change.find(dependency);
-  // A job reads its config anew in each run.
-  return found == manifest.on_change.end() || manifest.isJob() ? OnChange::kNone : found->second;
+  if (manifest.isJob()) return OnChange::kNone;  // it reads its config anew in each run
+  for (const auto* actions : {&manifest.on_change, &manifest.default_on_change})
+    if (const auto found = actions->find(dependency); found != actions->end()) return found->second;
+  return OnChange::kNone;
+}
+
+bool restartsByDefault(const Manifest& manifest, const ServiceName& dependency) {
+  return manifest.default_on_change.contains(dependency) &&
+         actionFor(manifest, dependency) == OnChange::kRestart;
+}
+
+bool mustNotifyProcess(const Manifest& manifest, const protocol::GenerationSpec& running,
+                       const std::vector<std::string>& needs) {
+  bool has_default = false;
+  for (const ServiceName& needed : manifest.depends_on) {
+    if (actionFor(manifest, needed) == OnChange::kNone) continue;
+    const bool is_default = restartsByDefault(manifest, needed);
+    has_default |= is_default;
+    if (is_default ? protocol::gainsEndpoint(running.needs_at_start.value_or(running.needs), needs,
+                                             needed.str())
+                   : protocol::endpointsIn(running.needs, needed.str()) !=
+                         protocol::endpointsIn(needs, needed.str()))
+      return true;
+  }
+  return !has_default;
 }
 
 OnChange strongestAction(const Manifest& manifest) {

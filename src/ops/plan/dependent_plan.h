@@ -27,6 +27,11 @@ struct DependantChange {
 void addForeseen(const std::vector<DependantChange>& more, std::vector<DependantChange>& all);
 
 OnChange actionFor(const Manifest& manifest, const ServiceName& dependency);
+// Without `on_change`, a process restarts only to get an address that it was not given.
+bool restartsByDefault(const Manifest& manifest, const ServiceName& dependency);
+// False if new files suffice for these `needs`, by that rule.
+bool mustNotifyProcess(const Manifest& manifest, const protocol::GenerationSpec& running,
+                       const std::vector<std::string>& needs);
 // For when it is not known which dependency has changed.
 OnChange strongestAction(const Manifest& manifest);
 // Whether this error says nothing against the dependent service itself.

@@ -429,8 +429,9 @@ void checkRenderings(const Snapshot& snapshot, Differences& found) {
     Drift& one = found.emplace_back(about(Wrong::kStaleRendering, stale.place()));
     one.problem = "has old endpoints of the services that it depends on";
     one.remedies = {commandStep("Repair it", "sync")};
-    one.signals = renderings.reaction.action != OnChange::kNone && !renderings.refusal &&
-                  !renderings.is_postponed && !staysStopped(snapshot, stale.place());
+    one.signals = renderings.reaction.action != OnChange::kNone && !stale.needs_only_files &&
+                  !renderings.refusal && !renderings.is_postponed &&
+                  !staysStopped(snapshot, stale.place());
   }
   for (const auto& [placed, error] : renderings.unknown) {
     if (error.code != Code::kBadInput) continue;

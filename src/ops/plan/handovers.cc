@@ -16,13 +16,6 @@ bool namesLastingStorage(const Manifest& manifest) {
          (manifest.container && !manifest.container->volumes.empty());
 }
 
-// `stateful: false` would also let a move leave the lasting files behind.
-std::string statefulAdvice(const Manifest& manifest) {
-  return fmt::format(
-      "set `stateful: true` to keep its data safe{}",
-      namesLastingStorage(manifest) ? "" : ", or `stateful: false` if these files do not matter");
-}
-
 bool hasDataAt(const Placed& where, const std::vector<ObservedInstance>& observed) {
   return std::ranges::any_of(observed, [&](const ObservedInstance& one) {
     return one.id == where.instance && one.host == where.host && one.has_data;
@@ -106,29 +99,15 @@ Placement overlappingIn(const Plan& plan) {
   return overlapping;
 }
 
-std::vector<DataWarning> overlapWarnings(const Manifest& manifest, const Placement& overlapping,
-                                         const std::vector<ObservedInstance>& observed) {
-  std::vector<DataWarning> warnings;
-  for (const Placed& one : overlapping)
-    if (manifest.source.find("stateful") == nullptr && hasDataAt(one, observed))
-      warnings.push_back(
-          {one.instance,
-           fmt::format(
-               "writes to its data directory on {}, which the old and the new process share "
-               "during an upgrade; {}",
-               one.host, statefulAdvice(manifest))});
-  return warnings;
-}
-
 std::vector<DataWarning> leftDataWarnings(const Manifest& manifest, const std::vector<Move>& moves,
                                           const std::vector<ObservedInstance>& observed) {
   std::vector<DataWarning> warnings;
   for (const Move& move : moves)
-    if ((manifest.source.find("stateful") == nullptr || namesLastingStorage(manifest)) &&
-        hasDataAt({move.id, move.from}, observed))
+    if (namesLastingStorage(manifest) && hasDataAt({move.id, move.from}, observed))
       warnings.push_back(
-          {move.id, fmt::format("the files in its data directory stay behind on {}; {}", move.from,
-                                statefulAdvice(manifest))});
+          {move.id, fmt::format("the files in its data directory stay behind on {}; set `stateful: "
+                                "true` to keep its data safe",
+                                move.from)});
   return warnings;
 }
 

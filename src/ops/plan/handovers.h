@@ -44,11 +44,7 @@ struct DataWarning {
   std::string text;
 };
 
-// Both are empty if the manifest has the key `stateful`, whatever its value.
-// For those of `overlapping` that have files in their data directory.
-std::vector<DataWarning> overlapWarnings(const Manifest& manifest, const Placement& overlapping,
-                                         const std::vector<ObservedInstance>& observed);
-// For the moves that leave files behind.
+// For the moves that leave `shared` files or volumes behind.
 std::vector<DataWarning> leftDataWarnings(const Manifest& manifest, const std::vector<Move>& moves,
                                           const std::vector<ObservedInstance>& observed);
 

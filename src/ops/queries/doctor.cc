@@ -6,7 +6,6 @@
 
 #include "base/append.h"
 #include "base/text.h"
-#include "model/config/unset_keys.h"
 #include "model/parse/reader.h"
 #include "model/parse/schema.h"
 #include "model/place/placement.h"
@@ -130,7 +129,6 @@ class Judge {
       return std::move(findings_);
     }
     judgeShim();
-    judgeDefaults();
     judgeBackups();
     judgeUser();
     if (auto saved = servicesWith([](const Manifest& one) {
@@ -201,26 +199,12 @@ class Judge {
             InstanceId{ServiceName(one.service), one.index}.text()};
   }
 
-  void judgeDefaults() {
-    std::set<std::string> names;
-    std::string example;
-    for (const protocol::InstanceStatus& one : exam_.instances) {
-      const Manifest* manifest = inventory_.findService(ServiceName(one.service));
-      if (!one.current || !one.has_old_defaults || !manifest || unsetKeysOf(*manifest).empty())
-        continue;
-      names.insert(one.service);
-      example = fmt::format("deploy {} {} --force", inventory_.applicationOf(manifest->service),
-                            one.version);
-    }
-    if (!names.empty())
-      add(Trouble::kOldDefaults, Level::kWarning, example).names.assign(names.begin(), names.end());
-  }
-
   void judgeUser() {
     if (exam_.hello.uid == 0) return judgeUsers();
     const std::string& login = exam_.hello.user;
     auto names = servicesWith([&](const Manifest& one) {
-      return one.hasAutoAccount() || (!one.hostUser().empty() && one.user != login);
+      return (one.hasAutoAccount() && !one.has_default_user) ||
+             (!one.hostUser().empty() && one.user != login);
     });
     if (!names.empty()) add(Trouble::kCannotBecome, Level::kBad, login).names = std::move(names);
     const Host* host = inventory_.findHost(exam_.host);

@@ -57,9 +57,14 @@ SecretValues secretsAtHand(const Operation& operation, const Manifest& manifest,
 Result<std::vector<std::string>> findUnappliedEdits(Operation& operation, const Manifest& manifest,
                                                     const Placed& placed) {
   CCTL_TRY(const auto running, askRunningGeneration(operation, placed));
-  if (const auto fresh = renderInPlaceOf(operation, manifest, placed, running, {},
-                                         secretsAtHand(operation, manifest, running)))
-    if (const Difference found = differenceOf(running, *fresh); !found.empty())
+  // New defaults are no edit.
+  CCTL_TRY(const Desired desired, readDesired(operation.registers, manifest.service));
+  const std::optional<Spec> older = specWithOldDefaults(
+      operation.inventory(), manifest, Version(desired.version), desired.spec_digest);
+  if (const auto fresh = renderInPlaceOf(operation, older ? older->manifest : manifest, placed,
+                                         running, {}, secretsAtHand(operation, manifest, running)))
+    if (const Difference found = differenceOf(running, *fresh);
+        !found.empty() && !(older && found.shim_only))
       return found.reasons;
   // An edit of `place` or `route` changes no instance.
   CCTL_TRY(const bool is_applied,

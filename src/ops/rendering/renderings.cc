@@ -4,6 +4,9 @@
 
 #include "ops/artifacts/specs.h"
 #include "ops/core/observe.h"
+#include "ops/plan/dependent_plan.h"
+#include "protocol/needs.h"
+#include "protocol/shim_settings.h"
 
 namespace cctl::ops {
 
@@ -38,7 +41,8 @@ Result<protocol::GenerationSpec> renderAgain(Operation& operation, const Manifes
   secrets.insert(running.secrets.begin(), running.secrets.end());
   fresh.secrets.assign(secrets.begin(), secrets.end());
   fresh.backup = running.backup;
-  return fresh;
+  fresh.start_timeout = running.start_timeout;
+  return protocol::withShimSettings(std::move(fresh), running);
 }
 
 bool seesTheSame(const protocol::GenerationSpec& a, const protocol::GenerationSpec& b) {
@@ -56,10 +60,15 @@ Result<std::vector<Result<size_t>>> countChanges(Operation& operation, const Man
     if (!spec) return fail(spec.error());
     EndpointsByService endpoints = now;
     size_t count = 0;
+    std::vector<std::string> given = spec->needs_at_start.value_or(spec->needs);
     for (const std::vector<Endpoint>& stage : stages) {
       endpoints[of] = stage;
       CCTL_TRY(auto next, renderAgain(operation, manifest, one.host, *spec, endpoints));
-      if (!seesTheSame(next, *spec)) ++count;
+      if (!seesTheSame(next, *spec) && (!restartsByDefault(manifest, of) ||
+                                        protocol::gainsEndpoint(given, next.needs, of.str()))) {
+        ++count;
+        given = next.needs;
+      }
       *spec = std::move(next);
     }
     return count;

@@ -11,11 +11,16 @@ std::vector<DisturbedWork> findDisturbedWork(const std::vector<ObservedInstance>
   for (const auto& items : {plan.strays, itemsOf<StopStep>(plan), itemsOf<RestartStep>(plan),
                             itemsOf<ForgetStep>(plan)})
     for (const OldGeneration& one : items) ended.insert(one.place());
+  std::set<Placed> spared_runs;
+  for (const Wave& wave : plan.waves)
+    for (const Step& step : wave.steps)
+      if (const auto* stop = std::get_if<StopStep>(&step); stop != nullptr && stop->after_runs)
+        for (const OldGeneration& one : stop->items) spared_runs.insert(one.place());
   std::vector<DisturbedWork> work;
   for (const ObservedInstance& one : observed) {
     const Placed where{one.id, one.host};
     if (!ended.contains(where)) continue;
-    if (one.job_runs) work.push_back({where, ""});
+    if (one.job_runs && !spared_runs.contains(where)) work.push_back({where, ""});
     for (const std::string& run : one.runs)
       if (one.current) work.push_back({where, run});
   }

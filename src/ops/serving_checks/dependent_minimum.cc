@@ -35,6 +35,9 @@ Result<std::vector<const Manifest*>> findGuardedRestarts(Operation& operation,
     return restarting;
   CCTL_TRY(const ServiceMap* services, servicesAsDeployed(operation));
   for (const Manifest* manifest : restartingWithMinimum(*services, service)) {
+    if (restartsByDefault(*manifest, service) &&
+        (planned.intent.is_rollback || !planned.intent.isRollout()))
+      continue;
     CCTL_TRY(const Snapshot snapshot, readService(operation, manifest->service));
     CCTL_TRY(const auto counts, countChanges(operation, *manifest, followersOf(snapshot), service,
                                              predictEndpoints(planned)));

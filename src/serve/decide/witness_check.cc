@@ -51,7 +51,9 @@ std::optional<WitnessCheck> witnessCheckOf(const Manifest& manifest) {
     return check;
   }
   if (health.live)
-    if (auto check = remoteFormOf(manifest, health.live->probe, health.live->timeout)) return check;
+    if (auto check =
+            remoteFormOf(manifest, health.live->probe, health.live->timeout.value_or(Millis(0))))
+      return check;
   if (const auto* tcp = std::get_if<TcpProbe>(&health.ready);
       tcp != nullptr && isOpenToOtherHosts(manifest, tcp->port))
     return WitnessCheck{tcp->port, {}, true};

@@ -63,8 +63,8 @@ Result<protocol::DataInfo> inspectDataCopy(const std::string& root,
   info.has_sqlite =
       request.finds_sqlite && (record.had_sqlite || !findDatabases(to.dir + "/.").empty());
   if (!request.lasting.empty()) {
-    CCTL_TRY(info.lasting_files,
-             findLastingFiles(paths::dataDir(root, service, index), request.lasting));
+    CCTL_TRY(info.lasting_files, findLastingFiles(paths::dataDir(root, service, index),
+                                                  request.lasting, request.skipped));
   }
   if (isRestoreIncomplete(root, request.instance))
     info.storage.absent = "a restore is in progress, or is being undone";

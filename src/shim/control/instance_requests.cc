@@ -131,7 +131,7 @@ KeptRequest onRecheck(const Parts& parts, const RecheckRequest& request,
 
 KeptRequest onReconfigure(const Parts& parts, const ReconfigureRequest& request,
                           const Responder& responder) {
-  parts.supervisor.reconfigure(request, answer<Empty>(responder));
+  parts.supervisor.reconfigure(request, answer<ReconfigureReply>(responder));
   return std::make_shared<Heartbeat>(parts.host.loop, responder);
 }
 

@@ -38,6 +38,7 @@
 #include "shim/install/user_unit.h"
 #include "shim/os/addresses.h"
 #include "shim/os/connections.h"
+#include "shim/os/default_user.h"
 #include "shim/os/ports.h"
 #include "shim/os/proc.h"
 #include "shim/os/users.h"
@@ -159,6 +160,9 @@ Kept Ops::hello(const HelloRequest& request, const Responder& responder) {
   reply.pid = ::getpid();
   reply.uid = ::geteuid();
   reply.user = thisUser().name;
+  reply.default_user = host_.identity.default_user;
+  reply.root_aliases = rootAliases();
+  reply.closed_dir = findClosedDir(host_.root);
   for (const unsigned uid : loadOperators(host_.root)) reply.operators.push_back(uid);
   reply.now = host_.loop.clock().wall();
   responder.reply(encodeReply(reply));

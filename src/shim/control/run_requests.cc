@@ -9,7 +9,7 @@
 #include "base/base64.h"
 #include "model/core/names.h"
 #include "shim/control/heartbeat.h"
-#include "shim/decide/defaults.h"
+#include "shim/decide/forwarded_links.h"
 #include "shim/os/nss.h"
 #include "shim/prepare/linked_release.h"
 #include "shim/prepare/owner_pass.h"

@@ -20,11 +20,22 @@ bool isDispensableEntry(const std::string& name, const struct stat& info) {
                                : isDispensableFile(name, static_cast<uint64_t>(info.st_size));
 }
 
+// The paths of `all` below the directory `name`, relative to it.
+std::vector<std::string> pathsBelow(const std::string& name, const std::vector<std::string>& all) {
+  if (name == ".") return all;
+  std::vector<std::string> below;
+  for (const std::string& path : all)
+    if (path.starts_with(name + "/")) below.push_back(path.substr(name.size() + 1));
+  return below;
+}
+
 // The first file at or below `path`, or nothing. A directory that the request names always counts.
-std::string lastingFileIn(const Fd& dir, const std::string& path, int depth, bool is_named) {
+std::string lastingFileIn(const Fd& dir, const std::string& path, int depth, bool is_named,
+                          const std::vector<std::string>& skipped) {
   std::string name = path.substr(0, path.find('/'));
   struct stat info {};
-  if (::fstatat(dir.get(), name.c_str(), &info, AT_SYMLINK_NOFOLLOW) != 0 ||
+  if (std::ranges::count(skipped, name) > 0 ||
+      ::fstatat(dir.get(), name.c_str(), &info, AT_SYMLINK_NOFOLLOW) != 0 ||
       S_ISSOCK(info.st_mode) || S_ISFIFO(info.st_mode) ||
       (!is_named && isDispensableEntry(name, info)))
     return {};
@@ -34,7 +45,9 @@ std::string lastingFileIn(const Fd& dir, const std::string& path, int depth, boo
   const auto entries = goes_on ? std::vector{path.substr(name.size() + 1)} : entriesOf(below, name);
   if (!entries) return name;
   for (const std::string& entry : *entries)
-    if (const auto found = lastingFileIn(below, entry, depth + 1, goes_on); !found.empty())
+    if (const auto found =
+            lastingFileIn(below, entry, depth + 1, goes_on, pathsBelow(name, skipped));
+        !found.empty())
       return fmt::format("{}/{}", name, found);
   return {};
 }
@@ -42,7 +55,8 @@ std::string lastingFileIn(const Fd& dir, const std::string& path, int depth, boo
 }  // namespace
 
 Result<std::vector<std::string>> findLastingFiles(const std::string& dir,
-                                                  const std::vector<std::string>& tops) {
+                                                  const std::vector<std::string>& tops,
+                                                  const std::vector<std::string>& skipped) {
   std::vector<std::string> files;
   if (tops.empty() || !exists(dir)) return files;
   CCTL_TRY(const Fd data, openFile(dir, O_RDONLY | O_DIRECTORY));
@@ -50,7 +64,7 @@ Result<std::vector<std::string>> findLastingFiles(const std::string& dir,
     if (top.empty() || top.starts_with('/') ||
         fmt::format("/{}/", top).find("/../") != std::string::npos)
       return fail(Code::kBadInput, "\"{}\" is no path in the data directory", printable(top));
-    const std::string found = lastingFileIn(data, top, 0, true);
+    const std::string found = lastingFileIn(data, top, 0, true, skipped);
     const std::string name = printable(found.substr(found.starts_with("./") ? 2 : 0));
     if (!found.empty() && (top != "." || std::ranges::count(files, name) == 0))
       files.push_back(name);

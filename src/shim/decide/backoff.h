@@ -25,6 +25,7 @@ class Backoff {
 
   // It became ready and stayed so for `lived`: a long enough life starts the count anew.
   void wasReadyFor(Millis lived);
+  void setPolicy(const protocol::RestartPolicy& policy) { policy_ = policy; }
   // An operator starts it: all is forgotten.
   void reset();
 

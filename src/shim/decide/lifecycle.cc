@@ -4,7 +4,6 @@
 #include <algorithm>
 #include <csignal>
 
-#include "shim/decide/defaults.h"
 #include "shim/decide/job_plan.h"
 #include "shim/decide/redaction.h"
 #include "shim/decide/reports.h"
@@ -54,6 +53,7 @@ class LifecycleStep {
     const bool joins = state_.start_request.has_value();
     if (!joins) state_.start_request = {in_.now};
     record_.up = true;
+    record_.finishes_run = false;
     if (state_.on_schedule) emit(act::Promote{});
     if (state_.on_schedule || is(Phase::kReady, Phase::kUnhealthy)) return answerStarts();
     if (state_.stop_reason != StopReason::kNone) return setStopReason(StopReason::kRestart);
@@ -62,7 +62,7 @@ class LifecycleStep {
   }
 
   void handle(const on::Restart&) {
-    state_.on_schedule = record_.booting = false;
+    state_.on_schedule = record_.booting = record_.finishes_run = false;
     if (isIdle()) return handle(on::Start{});
     state_.start_request = {.at = in_.now, .is_restart = true};
     record_.up = true;
@@ -72,12 +72,14 @@ class LifecycleStep {
 
   void handle(const on::Stop& stop) {
     if (!stop.until_next_shim) record_.up = record_.booting = false;
+    record_.finishes_run = stop.after_run && state_.on_schedule && !isIdle();
+    if (record_.finishes_run) return emit(act::AnswerStops{.run_goes_on = true});
     state_.on_schedule = false;
     if (state_.start_request) state_.start_request->is_restart = false;
     if (!state_.isEnding()) attempt_.stopped_for = stop.reason;
     if (!isIdle()) return stopFor(StopReason::kRequest);
     if (!is(Phase::kStopped)) rest(Phase::kStopped);
-    emit(act::AnswerStops{.killed = false});
+    emit(act::AnswerStops{});
   }
 
   void handle(const on::Deadline&) {
@@ -131,7 +133,7 @@ class LifecycleStep {
 
   void handle(const on::Prepared&) {
     if (!is(Phase::kPreparing)) return;
-    if ((spec_.stateful || state_.on_schedule) && in_.other_live != 0)
+    if ((spec_.schedule ? state_.on_schedule : spec_.stateful) && in_.other_live != 0)
       return handle(on::StartFailed{
           fmt::format("generation {} still runs and uses the data directory", in_.other_live)});
     state_.awaits_port = state_.awaits_data = false;
@@ -207,14 +209,20 @@ class LifecycleStep {
         fmt::format("not ready within {}{}{}", formatDuration(spec_.start_timeout),
                     seen.answer.empty() ? "" : "; its probe last saw: ", seen.answer);
     // A replica set has the key for its new members, which copy the data.
-    const bool may_recover = isUnset(spec_, kStartTimeoutKey) || !spec_.primary_probe.empty();
-    if (!record_.was_ready || !seen.taken_ports.empty()) return timeOut(problem);
+    const bool may_recover = spec_.may_start_late || !spec_.primary_probe.empty();
+    if (!seen.taken_ports.empty()) return timeOut(problem);
+    if (spec_.ready.awaits_listener) return keepStarting(problem);
+    if (!record_.was_ready) return timeOut(problem);
     if (!may_recover) {
       if (!state_.start_request) state_.turn = {StartTurn::Stage::kNeeded, in_.now};
       return timeOut(problem);
     }
     // A recovery that is killed starts over, and would never finish.
-    attempt_.problem = problem + "; it may be recovering its data, so it keeps running";
+    keepStarting(problem + "; it may be recovering its data, so it keeps running");
+  }
+
+  void keepStarting(const std::string& problem) {
+    attempt_.problem = problem;
     if (!std::exchange(attempt_.is_late, true)) journal(EventKind::kUnhealthy, attempt_.problem);
     enter(Phase::kStarting, spec_.start_timeout);  // to answer later requests
     answerStarts();
@@ -314,7 +322,10 @@ class LifecycleStep {
     attempt_.skipped_grace =
         attempt_.is_hung && !in_.signals.handles_stop_signal && !isStopRequested();
     if (attempt_.skipped_grace) return abortMain();
-    enter(Phase::kStopping, spec_.stop_grace);
+    attempt_.is_saving = in_.signals.may_save && spec_.saving_grace > spec_.stop_grace &&
+                         !process_->pre_start &&
+                         !attempt_.stopped_for.starts_with(kStoppedForLiveness);
+    enter(Phase::kStopping, grace());
     emit(act::Signal{.number = spec_.stop_signal, .main_only = stopsMainFirst()});
     emit(act::Signal{SIGCONT});  // a suspended process would not see the signal
   }
@@ -322,11 +333,12 @@ class LifecycleStep {
   void onGraceOver() {
     if (attempt_.is_hung && !attempt_.main_ended && !isStopRequested()) return abortMain();
     attempt_.main_killed = !attempt_.main_ended;
+    attempt_.cut_save = attempt_.is_saving;
+    if (state_.start_request) state_.start_request->cut_save = attempt_.cut_save;
     const char* what = attempt_.main_killed
                            ? "still running"
                            : "it has exited, but its child processes were still running";
-    journal(EventKind::kStop,
-            fmt::format("{} after {}: killed", what, formatDuration(spec_.stop_grace)));
+    journal(EventKind::kStop, fmt::format("{} after {}: killed", what, formatDuration(grace())));
     killAll();
   }
 
@@ -447,7 +459,7 @@ class LifecycleStep {
     const bool starts_again = reason == StopReason::kRestart;
     // A run that the host's shutdown cuts short has failed: nobody asked to stop it.
     abandonRun(record_.up && !starts_again, "stopped before it had finished");
-    emit(act::AnswerStops{attempt_.main_killed});
+    emit(act::AnswerStops{.killed = attempt_.main_killed, .cut_save = attempt_.cut_save});
     emit(act::Close{starts_again});
     if (starts_again) return startAfresh();
     enter(Phase::kStopped);
@@ -503,7 +515,7 @@ class LifecycleStep {
 
   // What it lacks, such as a database or, after a boot, its address, may arrive at any time.
   bool retriesWithoutEnd(Ending ending) const {
-    return record_.booting || (isUnset(spec_, kRestartLimitKey) && !isRefused(ending));
+    return record_.booting || (spec_.restart.retries_slowly && !isRefused(ending));
   }
 
   bool failedToSetUp(Ending ending) const {
@@ -600,7 +612,9 @@ class LifecycleStep {
       skipRuns(*due, kRunOverlaps);
       job_.handled_until = in_.wall;
     }
-    awaitNextRun();
+    if (!std::exchange(record_.finishes_run, false)) return awaitNextRun();
+    state_.on_schedule = false;
+    rest(Phase::kStopped);
   }
 
   void abandonRun(bool alerts, const std::string& result) {
@@ -627,12 +641,13 @@ class LifecycleStep {
     attempt_ = {};
     attempt_.ready_at = in_.now - uptime();
     state_.not_limited = process.not_limited;
-    state_.on_schedule = spec_.schedule && record_.up && !process.restarting;
+    state_.on_schedule =
+        spec_.schedule && (record_.up || record_.finishes_run) && !process.restarting;
     if (spec_.schedule && !job_.running_since) {  // the state file is older than the run
       job_.running_since = process.started;
       job_.handled_until = std::max(job_.handled_until, process.started);
     }
-    if (!record_.up) return StopReason::kRequest;
+    if (!record_.up && !record_.finishes_run) return StopReason::kRequest;
     if (process.restarting) return StopReason::kRestart;
     return process.given_up ? StopReason::kFault : StopReason::kNone;
   }
@@ -688,7 +703,7 @@ class LifecycleStep {
   void handle(const on::Resume& resume) {
     if (!state_.atRest()) return;
     record_.up = true;
-    record_.waits = false;
+    record_.waits = record_.finishes_run = false;
     if (spec_.schedule && record_.was_ready) {
       abandonRun(!resume.lost_process, kRunInterrupted);  // a lost process has had its alert
       return resume.schedule_problem.empty() ? awaitNextRun() : failWith(resume.schedule_problem);
@@ -710,6 +725,7 @@ class LifecycleStep {
     return state_.stop_reason == StopReason::kRequest || state_.stop_reason == StopReason::kRestart;
   }
   bool stopsMainFirst() const { return spec_.stop_main_only && !process_->pre_start; }
+  Millis grace() const { return attempt_.is_saving ? spec_.saving_grace : spec_.stop_grace; }
   Millis hookTimeout() const {
     return spec_.pre_start ? spec_.pre_start->timeout : spec_.start_timeout;
   }
@@ -833,6 +849,12 @@ bool mayEndProcess(const LifecycleEvent& event) {
          std::holds_alternative<on::Unhealthy>(event) ||
          std::holds_alternative<on::NotReady>(event) ||
          std::holds_alternative<on::MemoryExceeded>(event);
+}
+
+bool maySignalStop(const LifecycleEvent& event) {
+  return mayEndProcess(event) || std::holds_alternative<on::Stop>(event) ||
+         std::holds_alternative<on::Restart>(event) || std::holds_alternative<on::Adopted>(event) ||
+         std::holds_alternative<on::ReleaseAltered>(event);
 }
 
 Transition step(Lifecycle state, const LifecycleEvent& event, const Situation& situation) {

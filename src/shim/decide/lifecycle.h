@@ -48,6 +48,8 @@ struct StartAttempt {
   bool skipped_grace = false;  // it got SIGABRT first, so its children still lack the stop signal
   std::optional<SteadyTime> dump_limit;  // until when the shim postpones its kills
   std::optional<SteadyTime> stop_limit;  // the end of a requested stop that found it dumping
+  bool is_saving = false;                // its stop has the longer grace period
+  bool cut_save = false;                 // and that ran out
   bool main_ended = false;
   bool main_killed = false;  // the grace period ran out
   bool exited = false;       // Lifecycle::last_exit belongs to this attempt
@@ -84,6 +86,7 @@ struct Lifecycle {
   struct Request {
     SteadyTime at;
     bool is_restart = false;
+    bool cut_save = false;
   };
   std::optional<Request> start_request;  // that waits for its answer
   bool on_schedule = false;              // a job that is scheduled again after this run
@@ -110,6 +113,9 @@ struct Situation {
 
 // Whether the shim may stop or kill a process on its own account after this event.
 bool mayEndProcess(const LifecycleEvent& event);
+
+// Whether the shim may send the stop signal after this event.
+bool maySignalStop(const LifecycleEvent& event);
 
 // The caller stores the records, and then performs the actions in order.
 struct Transition {

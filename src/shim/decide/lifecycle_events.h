@@ -26,6 +26,7 @@ struct SignalState {
   bool handles_stop_signal = true;  // the main process
   bool main_dumps_core = false;
   bool any_dumps_core = false;
+  bool may_save = false;       // a process that gets the stop signal catches or blocks it
   bool prints_stacks = false;  // a JVM would answer SIGQUIT; needed only for Unhealthy
 };
 
@@ -40,6 +41,7 @@ struct Restart {};
 struct Stop {
   bool until_next_shim = false;  // the generation stays desired
   std::string reason{};          // for the exit report
+  bool after_run = false;        // a job's run goes on to its end
 };
 struct RunJob {
   WallTime at;
@@ -194,7 +196,9 @@ struct AnswerStarts {
   protocol::StartReply reply;
 };
 struct AnswerStops {
-  bool killed;
+  bool killed = false;  // these are as in protocol::StopReply
+  bool cut_save = false;
+  bool run_goes_on = false;
 };
 
 }  // namespace act

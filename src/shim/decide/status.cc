@@ -1,5 +1,6 @@
 #include "shim/decide/status.h"
 
+#include "protocol/needs.h"
 #include "shim/decide/job_plan.h"
 #include "shim/decide/redaction.h"
 #include "shim/decide/start_turns.h"
@@ -12,7 +13,7 @@ using protocol::InstanceState;
 protocol::JobStatus jobStatusOf(const Lifecycle& state, const Situation& situation) {
   const JobRecord& job = situation.job;
   protocol::JobStatus status;
-  if (state.on_schedule)
+  if (state.on_schedule && !situation.record.finishes_run)
     status.next_run =
         nextJobRun(*situation.spec.schedule, std::max(job.handled_until, situation.wall));
   if (situation.record.process) status.running_since = job.running_since;
@@ -24,10 +25,23 @@ protocol::JobStatus jobStatusOf(const Lifecycle& state, const Situation& situati
   return status;
 }
 
+std::string describeLostDependency(const protocol::GenerationSpec& spec,
+                                   const ProcessRecord& process) {
+  for (const std::string& needed : spec.read_at_start)
+    if (process.needs && protocol::knowsNoEndpoint(*process.needs, spec.needs, needed))
+      return fmt::format(
+          "it was started with addresses of {0} that no longer serve; run 'clusterctl restart "
+          "{1}', "
+          "and set `on_change: {{{0}: restart}}`, or `none` if it rereads its config",
+          needed, spec.service);
+  return "";
+}
+
 }  // namespace
 
 InstanceState reportedState(const Lifecycle& state, const GenerationRecord& record) {
-  if (state.on_schedule) return InstanceState::kReady;
+  if (state.on_schedule)
+    return record.finishes_run ? InstanceState::kStopping : InstanceState::kReady;
   switch (state.phase) {
     case Phase::kStopped:
       return InstanceState::kStopped;
@@ -81,7 +95,8 @@ protocol::InstanceStatus statusOf(const Lifecycle& state, const Situation& situa
   status.crash_loop = state.retries_slowly && !state.atRest();
   status.is_late = state.attempt.is_late && state.phase == Phase::kStarting;
   status.is_requested = state.start_request.has_value();
-  status.has_old_defaults = !spec.unset;
+  status.finishes_run = record.finishes_run && state.on_schedule;
+  if (status.finishes_run) status.note = "finishes its run";
   if (state.phase == Phase::kBackoff || status.is_late)
     status.note = redact(state.attempt.problem, situation.secrets);
   if (awaitsStartTurn(state)) status.note = fmt::format("{}; {}", kAwaitsStartTurn, status.note);
@@ -90,6 +105,10 @@ protocol::InstanceStatus statusOf(const Lifecycle& state, const Situation& situa
   status.pid = record.process->pid;
   status.status_text = record.process->status_text;
   if (record.process->pre_start) status.note = "running pre_start";
+  if (status.note.empty()) status.note = record.process->postponed;
+  if (state.phase == Phase::kStopping && state.attempt.is_saving)
+    status.note = fmt::format("has up to {} to save its data", formatDuration(spec.saving_grace));
+  status.network_problem = describeLostDependency(spec, *record.process);
   return status;
 }
 
@@ -101,6 +120,7 @@ protocol::StartReply startReplyOf(const Lifecycle& state, const GenerationRecord
   reply.pid = record.process ? record.process->pid : 0;
   reply.took = std::chrono::duration_cast<Millis>(now - state.start_request->at);
   reply.not_limited = state.not_limited;
+  reply.cut_save = state.start_request->cut_save;
   reply.health_answer = redact(state.attempt.probe_answer, secrets);
   if (reply.state == InstanceState::kReady) return reply;
   reply.problem = redact(state.attempt.problem, secrets);

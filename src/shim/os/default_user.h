@@ -11,6 +11,9 @@ namespace cctl::shim {
 void setDefaultUser(std::string name);
 const std::string& userNameOf(const protocol::GenerationSpec& spec);
 
+// The directory on the way to `root`, or `root` itself, that a new account could not enter; or "".
+std::string findClosedDir(const std::string& root);
+
 // Whether it is the proxy or the master. Those use the shim's private files, and so always run as
 // its user.
 bool isBuiltInService(const std::string& name);

@@ -239,7 +239,8 @@ Result<std::set<int>> listeningPorts(const Fd& table, const std::string& ip) {
                        "cannot list sockets with the module tcp_diag"));
     for (const std::string& answer : answers) {
       const inet_diag_sockid id = fromRawBytes<inet_diag_msg>(answer).id;
-      if (const Address bound = std::to_array(id.idiag_src); bound == Address{} || bound == exact)
+      if (const Address bound = std::to_array(id.idiag_src);
+          ip.empty() || bound == Address{} || bound == exact)
         ports.insert(ntohs(id.idiag_sport));
     }
   }

@@ -48,7 +48,7 @@ bool takeNftRemovals(const Fd& subscription);
 // Opens a socket for listing TCP sockets. It keeps showing the network namespace in which it was
 // opened.
 [[nodiscard]] Result<Fd> openSocketTable();
-// The TCP ports that accept connections to this IPv4 address.
+// The TCP ports that accept connections to this IPv4 address, or with "" to any address.
 [[nodiscard]] Result<std::set<int>> listeningPorts(const Fd& table, const std::string& ip);
 // Whether a TCP connection to one of these addresses has bytes that nobody has read.
 bool hasUnreadBytes(const Fd& table, const std::set<std::string>& ips);

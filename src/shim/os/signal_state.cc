@@ -57,4 +57,10 @@ bool handlesSignal(int pid, int signal) {
   return !reaches_a_thread;
 }
 
+bool defersSignal(int pid, int signal) {
+  const auto status = readFile(fmt::format("/proc/{}/status", pid));
+  return status && status->find("\nState:\tZ") == std::string::npos &&
+         !maskHasSignal(*status, "SigIgn", signal) && handlesSignal(pid, signal);
+}
+
 }  // namespace cctl::shim

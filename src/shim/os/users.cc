@@ -131,6 +131,15 @@ Result<User> lookUpUser(const std::string& name) {
   return user;
 }
 
+std::vector<std::string> rootAliases() {
+  std::vector<std::string> names;
+  const std::string text = readCached("/etc/passwd").value_or("");
+  for (const std::string_view line : split(text, '\n'))
+    if (const auto user = parsePasswdLine(line); user && user->uid == 0 && user->name != "root")
+      names.push_back(user->name);
+  return names;
+}
+
 User thisUser() {
   const std::string uid = std::to_string(::geteuid());
   if (const auto text = readCached("/etc/passwd"))

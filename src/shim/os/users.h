@@ -28,6 +28,9 @@ struct User {
 // The same, but also with the users and groups that only NSS knows (nss.h).
 [[nodiscard]] Result<User> lookUpUser(const std::string& name);
 
+// The accounts of /etc/passwd that have the UID 0, except root.
+std::vector<std::string> rootAliases();
+
 // The user this process runs as; a uid without an entry has its number as name and "/" as home.
 User thisUser();
 

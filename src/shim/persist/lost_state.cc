@@ -10,7 +10,7 @@
 #include "base/file.h"
 #include "model/core/host_paths.h"
 #include "model/core/names.h"
-#include "shim/decide/defaults.h"
+#include "shim/decide/forwarded_links.h"
 #include "shim/releases/generation_files.h"
 
 namespace cctl::shim {

@@ -32,6 +32,9 @@ struct ProcessRecord {
   bool given_up = false;                   // told to end, so that another takes its place
   bool restarting = false;                 // the same, by order
   bool pre_start = false;                  // it is the hook, and the service's process comes next
+  std::string postponed{};                 // the default check that it has failed, and is spared
+  // The `needs` at its start, once those of GenerationSpec::read_at_start have changed.
+  std::optional<std::vector<std::string>> needs{};
   bool operator==(const ProcessRecord&) const = default;
 };
 
@@ -54,7 +57,8 @@ struct GenerationRecord {
   std::string failure;  // why it is failed; empty when it is not
   WallTime since{};
   std::optional<ProcessRecord> process;
-  JsonText last_exit;  // an ExitReport, or null
+  JsonText last_exit;         // an ExitReport, or null
+  bool finishes_run = false;  // a job that is not `up`, and whose run goes on to its end
   bool operator==(const GenerationRecord&) const = default;
 };
 

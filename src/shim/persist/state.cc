@@ -32,7 +32,7 @@ CCTL_FIELDS(ProcessRecord) {
   v("out_pipe", m.out_pipe), v("err_pipe", m.err_pipe);
   v.maybe("not_limited", m.not_limited), v.maybe("status_text", m.status_text);
   v.maybe("given_up", m.given_up), v.maybe("restarting", m.restarting);
-  v.maybe("pre_start", m.pre_start);
+  v.maybe("pre_start", m.pre_start), v.maybe("postponed", m.postponed), v.maybe("needs", m.needs);
 }
 CCTL_FIELDS(BackoffMemory) {
   v("restarts", m.restarts), v("waited", m.waited), v("consecutive", m.consecutive);
@@ -45,6 +45,7 @@ CCTL_FIELDS(GenerationRecord) {
   v.maybe("crashes", m.crashes), v.maybe("crashing_since", m.crashing_since);
   v.maybe("booting", m.booting), v.maybe("booted_at", m.booted_at);
   v("since", m.since), v.maybe("process", m.process), v("last_exit", m.last_exit);
+  v.maybe("finishes_run", m.finishes_run);
 }
 CCTL_FIELDS(JobRecord) {
   v("handled_until", m.handled_until), v.maybe("running_since", m.running_since);

@@ -16,6 +16,7 @@
 #include "shim/os/file_time.h"
 #include "shim/os/listener_owner.h"
 #include "shim/os/netlink.h"
+#include "shim/os/signal_state.h"
 #include "shim/platform/host_tree.h"
 #include "shim/prepare/container_plan.h"
 
@@ -90,6 +91,12 @@ class ContainerTree final : public ProcessTree {
     holder_->signalMain(signal);
   }
 
+  bool catchesStopSignal() const override {
+    return defersSignal(containerProgramOf(holderPid()),
+                        spec_.container->has_stop_signal ? spec_.stop_signal : image().stop_signal);
+  }
+
+  void followSettings() override { holder_->followSettings(); }
   Jvms jvms() const override { return Jvms::of(containerProgramOf(holderPid())); }
 
   bool hasForeignListener(int port) const override {
@@ -103,6 +110,7 @@ class ContainerTree final : public ProcessTree {
     if (probe.argv.empty()) return probe;
     probe.kind = protocol::ProbeKind::kExec;
     probe.timeout = config.check_periods.timeout;
+    if (probe.repeats_by_default) probe.interval = config.check_periods.interval;
     return probe;
   }
 

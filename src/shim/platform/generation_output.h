@@ -21,12 +21,12 @@ class GenerationOutput {
   // Reads all that the process has written, and returns its last lines.
   std::vector<std::string> drain();
   void setSkipsOutput(bool skips);  // see LogCapture
+  void applyLimits();
   void flush();
   void close();
 
  private:
   std::string parkedName() const;
-  void applyLimits();
   void capture(LogPipes pipes);
 
   Host& host_;

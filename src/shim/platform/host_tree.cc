@@ -12,6 +12,7 @@
 #include "shim/os/child.h"
 #include "shim/os/connections.h"
 #include "shim/os/listener_owner.h"
+#include "shim/os/netlink.h"
 #include "shim/os/oom_kill.h"
 #include "shim/os/proc.h"
 #include "shim/os/signal_state.h"
@@ -149,6 +150,12 @@ class HostTree final : public ProcessTree {
                 std::ranges::any_of(sessionMembers(main_.pid, main_.start_ticks), isDumpingCore)};
   }
 
+  bool catchesStopSignal() const override {
+    const auto catches = [this](int pid) { return defersSignal(pid, spec_.stop_signal); };
+    return main_.pid != 0 && (catches(main_.pid) || std::ranges::any_of(remaining(), catches));
+  }
+
+  void followSettings() override { output_.applyLimits(); }
   void setPrintsStacks(bool prints) override { output_.setSkipsOutput(prints); }
 
   Jvms jvms() const override {
@@ -204,6 +211,22 @@ class HostTree final : public ProcessTree {
 
   bool hasForeignListener(int port) const override {
     return listensOutsideSession(main_.pid, main_.start_ticks, port);
+  }
+
+  // If the kernel's table cannot be read, nothing speaks against the program.
+  std::string whyNotListening() const override {
+    const auto open =
+        openSocketTable().and_then([](const Fd& table) { return listeningPorts(table, ""); });
+    std::vector<std::string> silent;
+    for (const auto& [name, port] : spec_.ports) {
+      if (std::ranges::count(spec_.udp_ports, name) + std::ranges::count(spec_.sockets, name) > 0)
+        continue;
+      if (!open || (open->contains(port) && !hasForeignListener(port))) return "";
+      silent.push_back(fmt::format("{} ({})", name, port));
+    }
+    return fmt::format(
+        "it does not listen on port {}; if it never does, set `health: {{ready: off}}`",
+        fmt::join(silent, " or "));
   }
 
   Taker takerOf(const protocol::Probe& probe, const std::string& client_address,

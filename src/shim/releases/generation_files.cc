@@ -14,7 +14,6 @@
 #include "base/file.h"
 #include "base/stored_format.h"
 #include "base/temporary.h"
-#include "model/core/auto_account.h"
 #include "model/core/host_paths.h"
 #include "model/core/names.h"
 #include "model/core/tmp_dir_path.h"
@@ -128,7 +127,7 @@ Result<void> checkNumbers(const GenerationSpec& spec) {
       spec.stop_grace.count() < 0 || spec.log_keep < 0)
     return fail(Code::kBadInput, "a duration or count of the spec is negative or turned about");
   if (std::max({restart.backoff_max, restart.limit_window, restart.memory_for, spec.start_timeout,
-                spec.stop_grace}) > kLongest)
+                spec.stop_grace, spec.saving_grace}) > kLongest)
     return fail(Code::kBadInput, "a duration of the spec is longer than ten years");
   return {};
 }
@@ -308,14 +307,18 @@ Result<GenerationSpec> readSpec(const std::string& path, const protocol::Instanc
   return spec;
 }
 
+// The program's own files in {{log_dir}} are as private as its output.
+mode_t logDirMode(const GenerationSpec& spec) {
+  return (spec.log_mode.value_or(0644) & 0004) == 0 ? 0750 : 0755;
+}
+
 Result<void> makeSharedDirs(const std::string& root, const GenerationSpec& spec,
                             const std::optional<User>& user) {
   CCTL_CHECK(makeDirs(paths::generationsDir(root, spec.service, spec.index)));
   const Owner owner = serviceOwner(user);
   const std::string logs = paths::logDir(root, spec.service, spec.index);
   if (user) CCTL_CHECK(noteFormerOwners(root, {spec.service, spec.index}, *user));
-  const bool has_private_logs = isAutoAccount(spec.user) && (spec.log_mode.value_or(0) & 0004) == 0;
-  CCTL_CHECK(makeOwnedDir(logs, has_private_logs ? 0750 : 0755, owner));
+  CCTL_CHECK(makeOwnedDir(logs, logDirMode(spec), owner));
   CCTL_CHECK(makeOwnedDir(paths::coreDir(root, spec.service, spec.index), 0750, owner));
   CCTL_CHECK(markVolumes(root, {spec.service, spec.index}, spec.container.has_value()));
   // The owners in a volume are not the host's users.
@@ -527,6 +530,8 @@ Result<void> rewriteConfig(const std::string& root, const GenerationSpec& spec) 
   }
   removeUnnamed(conf, "", named);
   if (protocol::usesTmpDir(spec)) CCTL_CHECK(makeTmpDirIn(dir, user));  // older shims made none
+  CCTL_CHECK(makeOwnedDir(paths::logDir(root, spec.service, spec.index), logDirMode(spec),
+                          serviceOwner(user)));
   return writeSpec(dir, spec);
 }
 

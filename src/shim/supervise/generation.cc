@@ -1,4 +1,5 @@
 #include "shim/supervise/generation.h"
+#include "protocol/shim_settings.h"
 #include "shim/decide/redaction.h"
 #include "shim/decide/reports.h"
 
@@ -21,7 +22,7 @@ Generation::Generation(const Platform& platform, const Owner& owner, protocol::G
     : platform_(platform),
       owner_(owner),
       id_(GenerationId::of(spec)),
-      spec_(std::move(spec)),
+      spec_(protocol::withUnsetApplied(std::move(spec))),
       secrets_(spec_.secrets),
       state_(spec_.restart, record(), platform.loop.clock().wall(),
              platform.seed + static_cast<unsigned>(std::hash<std::string>()(id_.name()))),
@@ -48,8 +49,20 @@ void Generation::onNotification(const std::map<std::string, std::string>& messag
 }
 
 void Generation::rerender(protocol::GenerationSpec spec) {
-  spec_ = std::move(spec);
+  const protocol::GenerationSpec before =
+      std::exchange(spec_, protocol::withUnsetApplied(std::move(spec)));
+  if (hasProcess() && !record().process->needs && !spec_.read_at_start.empty() &&
+      spec_.needs != before.needs) {
+    record().process->needs = before.needs;
+    platform_.storage.touch();
+  }
+  if (protocol::shimSettingsOf(spec_) != protocol::shimSettingsOf(before)) {
+    state_.backoff.setPolicy(spec_.restart);
+    tree_->followSettings();
+    health_.followSettings();
+  }
   health_.followAddress();
+  if (!spec_.read_at_start.empty()) platform_.on_state_change(id_.ref);
   for (const std::string& secret : spec_.secrets)
     if (std::ranges::count(secrets_, secret) == 0) secrets_.push_back(secret);
   owner_.on_change(*this);
@@ -155,6 +168,8 @@ void Generation::handle(LifecycleEvent event) {
   const Phase before = state_.phase;
   Situation now = situation();
   if (mayEndProcess(event) && hasProcess()) now.signals = tree_->signalState();
+  if (spec_.saving_grace > Millis(0) && !state_.isEnding() && maySignalStop(event))
+    now.signals.may_save = tree_->catchesStopSignal();
   if (std::holds_alternative<on::Unhealthy>(event))
     now.signals.prints_stacks = tree_->jvms().canPrintStacks();
   if (state_.turn.isDue()) now.has_free_turn = owner_.has_free_turn(*this);
@@ -218,7 +233,7 @@ void Generation::perform(LifecycleAction& action) {
       },
       [&](act::AnswerStops& answer) {
         for (OnStopped& done : std::exchange(stoppers_, {}))
-          answers_.emplace_back(std::bind_front(std::move(done), answer.killed));
+          answers_.emplace_back(std::bind_front(std::move(done), answer));
       }};
   std::visit(cases, action);
 }

@@ -18,7 +18,7 @@ class Generation {
  public:
   // Answers run after all actions, and may destroy the generation.
   using OnStarted = std::function<void(const protocol::StartReply&)>;
-  using OnStopped = std::function<void(bool killed)>;
+  using OnStopped = std::function<void(const act::AnswerStops&)>;
   struct Owner {
     std::function<void(const GenerationId&)> promote;
     std::function<void(const GenerationId&)> on_rest;
@@ -42,8 +42,12 @@ class Generation {
   // Handles the event and all that it leads to, in this turn of the loop.
   void post(LifecycleEvent event);
   void onNotification(const std::map<std::string, std::string>& message);
-  // The next start uses these arguments, environment and files.
+  // The next start uses these arguments, environment and files. Its shim settings apply at once.
   void rerender(protocol::GenerationSpec spec);
+  // See Health::tryProbe(). It must be ready.
+  void tryProbe(const protocol::Probe& probe, Health::TrialDone done) {
+    health_.tryProbe(probe, std::move(done));
+  }
 
   // A restart that waits between the stop and the start, until resume(). If the supervisor ends
   // meanwhile, the next one completes the restart. A stop ends the pause.

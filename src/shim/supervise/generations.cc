@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "model/core/names.h"
-#include "shim/decide/defaults.h"
+#include "shim/decide/forwarded_links.h"
 #include "shim/decide/reports.h"
 #include "shim/decide/start_turns.h"
 
@@ -57,7 +57,6 @@ Result<GenerationId> Generations::resolve(GenerationId id) const {
 Result<Generation*> Generations::load(const GenerationId& id) {
   if (Generation* loaded = find(id)) return loaded;
   CCTL_TRY(protocol::GenerationSpec spec, storage_.readSpec(id));
-  // An older shim drops them when it writes the state.
   storage_.find(id)->links = forwardedLinks(spec);
   const auto& made = loaded_[id] = std::make_unique<Generation>(platform_, owner_, std::move(spec));
   on_load_(*made);

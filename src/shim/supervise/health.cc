@@ -4,7 +4,6 @@
 #include <charconv>
 #include <nlohmann/json.hpp>
 #include "protocol/rendered_address.h"
-#include "shim/decide/defaults.h"
 
 namespace cctl::shim {
 namespace {
@@ -14,6 +13,8 @@ using protocol::ProbeKind;
 constexpr Millis kLongestExtension = std::chrono::hours(24);  // by one EXTEND_TIMEOUT_USEC
 constexpr int kWatchdogParts = 3;
 constexpr Millis kCheckTurnEvery{500};
+constexpr int kTrialAttempts = 3;
+constexpr Millis kBetweenTrialAttempts{200};
 
 // 0 if the text is not a number of this type.
 template <typename T>
@@ -43,7 +44,45 @@ void Health::followAddress() {
   if (protocol::renderedAddress(spec_) != address_) run(checks_);
 }
 
+void Health::followSettings() {
+  starts_ = std::max(starts_, 2);  // its liveness check has had its trial
+  if (checks_ == HealthChecks::kNone) return;
+  run(checks_);
+  report("");
+}
+
+void Health::tryProbe(const protocol::Probe& probe, TrialDone done) {
+  auto target = targetOf(probe);
+  if (!target) return done(target.error().message);
+  trial_done_ = std::move(done);
+  trial_target_ = std::move(*target);
+  attemptTrial(kTrialAttempts);
+}
+
+// The answer comes from a timer, because it may start the checks again, which ends the attempt.
+void Health::attemptTrial(int attempts_left) {
+  trial_ = ProbeAttempt::begin(
+      platform_.loop, trial_target_, [=, this](Verdict verdict, const std::string& answer) {
+        const auto failure = verdict == Verdict::kBad ? std::optional(answer) : std::nullopt;
+        const bool repeats = failure && attempts_left > 1;
+        trial_timer_ = platform_.loop.after(repeats ? kBetweenTrialAttempts : Millis(0), [=, this] {
+          repeats ? attemptTrial(attempts_left - 1) : endTrial(failure);
+        });
+      });
+}
+
+void Health::endTrial(const std::optional<std::string>& failure) {
+  trial_.reset();
+  if (const TrialDone done = std::exchange(trial_done_, nullptr)) done(failure);
+}
+
 void Health::run(HealthChecks checks) {
+  if (trial_done_) {  // not from here, because the generation is in the middle of a step
+    trial_timer_.reset();
+    trial_.reset();
+    platform_.loop.atTurnEnd(
+        [done = std::exchange(trial_done_, nullptr)] { done("its state has changed"); });
+  }
   checks_ = checks;
   probe_problem_.clear();
   readiness_.reset();
@@ -51,7 +90,7 @@ void Health::run(HealthChecks checks) {
   recheck_.reset();
   answerRechecks({false, "its state has changed"});
   liveness_.reset();
-  default_liveness_.reset();
+  patient_liveness_.reset();
   memory_.reset();
   due_restart_.reset();
   turn_check_.reset();
@@ -62,7 +101,7 @@ void Health::run(HealthChecks checks) {
   if (checks == HealthChecks::kReadiness) return checkReadiness();
   checkMemory();
   if (member_) checkMember();
-  if (spec_.ready.interval) repeatReadiness();
+  repeatReadiness();
   if (checks == HealthChecks::kLivenessAndMemory) checkLiveness();
 }
 
@@ -97,8 +136,8 @@ void Health::checkReadiness() {
   const auto objection = [this, port] {
     const bool is_foreign =
         spec_.ready.kind != ProbeKind::kExec && port != 0 && tree_.hasForeignListener(port);
-    return is_foreign ? fmt::format("port {} is answered by another process", port)
-                      : tree_.whyUnreachable();
+    if (is_foreign) return fmt::format("port {} is answered by another process", port);
+    return spec_.ready.awaits_listener ? tree_.whyNotListening() : tree_.whyUnreachable();
   };
   readiness_ = std::make_unique<ReadinessProbe>(platform_.loop, std::move(*target), objection,
                                                 [this] { sink_(on::Healthy{lastAnswer()}); });
@@ -128,11 +167,15 @@ void Health::answerRechecks(const protocol::RecheckReply& reply) {
 }
 
 void Health::repeatReadiness() {
-  auto target = targetOf(tree_.readinessProbe(spec_.ready));
+  if (!spec_.ready.interval && !spec_.ready.repeats_by_default) return;
+  const protocol::Probe probe = tree_.readinessProbe(spec_.ready);
+  const GenerationRecord* record = platform_.storage.find(GenerationId::of(spec_));
+  const bool is_postponed = record->process && !record->process->postponed.empty();
+  if (probe.kind == ProbeKind::kNone || !probe.interval || is_postponed) return;
+  auto target = targetOf(probe);
   if (!target) return sink_(on::Note{protocol::EventKind::kUnhealthy, target.error().message});
-  repeated_ =
-      std::make_unique<ReadinessWatch>(platform_.loop, std::move(*target), *spec_.ready.interval,
-                                       std::bind_front(&Health::report, this));
+  repeated_ = std::make_unique<ReadinessWatch>(platform_.loop, std::move(*target), *probe.interval,
+                                               std::bind_front(&Health::report, this));
 }
 
 void Health::checkLiveness() {
@@ -143,13 +186,15 @@ void Health::checkLiveness() {
   const auto on_change = [this](bool healthy, const std::string& answer) {
     healthy ? sink_(on::Healthy{answer}) : failLiveness(answer);
   };
-  if (isUnset(spec_, kLivenessKey)) {
+  if (spec_.live->is_patient) {
     const auto read_queue = [this, port = target->port] {
       return port == 0 ? AcceptQueue() : readAcceptQueue(tree_.programPid(), {port});
     };
-    default_liveness_ =
-        std::make_unique<DefaultLiveness>(platform_.loop, std::move(*target), read_queue, on_change,
-                                          starts_ == 1 && spec_.ready.kind != ProbeKind::kNone);
+    const PatientLiveness::Periods periods{spec_.live->interval, spec_.live->failures};
+    const bool is_on_trial = starts_ == 1 && spec_.ready.kind != ProbeKind::kNone &&
+                             periods == PatientLiveness::Periods();
+    patient_liveness_ = std::make_unique<PatientLiveness>(
+        platform_.loop, std::move(*target), periods, read_queue, on_change, is_on_trial);
     return;
   }
   target->attempt_timeout = spec_.live->timeout;

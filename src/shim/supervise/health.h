@@ -5,9 +5,9 @@
 #include <memory>
 
 #include "protocol/recheck.h"
-#include "shim/supervise/default_liveness.h"
 #include "shim/supervise/member_watch.h"
 #include "shim/supervise/memory_watch.h"
+#include "shim/supervise/patient_liveness.h"
 #include "shim/supervise/platform.h"
 #include "shim/supervise/readiness_watch.h"
 
@@ -23,6 +23,11 @@ class Health {
   void run(HealthChecks checks);
   // Starts the checks again if the spec was rendered for another address of the host.
   void followAddress();
+  // Starts the checks of a changed spec.
+  void followSettings();
+  // Asks the ready process with a probe of another spec. `done` is called once, with what failed.
+  using TrialDone = std::function<void(const std::optional<std::string>& failure)>;
+  void tryProbe(const protocol::Probe& probe, TrialDone done);
   void onNotification(const std::map<std::string, std::string>& message);
   // Runs the readiness check once. `done` is called once, also if the process ends meanwhile.
   using RecheckDone = std::function<void(const protocol::RecheckReply&)>;
@@ -44,6 +49,8 @@ class Health {
   void checkReadiness();
   void repeatReadiness();
   void answerRechecks(const protocol::RecheckReply& reply);
+  void attemptTrial(int attempts_left);
+  void endTrial(const std::optional<std::string>& failure);
   void checkLiveness();
   void failLiveness(const std::string& answer);
   bool isDrained() const { return platform_.is_drained && platform_.is_drained(spec_); }
@@ -67,8 +74,12 @@ class Health {
   std::vector<RecheckDone> rechecks_;  // share one attempt
   ProbeTarget recheck_target_;
   std::unique_ptr<ProbeAttempt> recheck_;
+  TrialDone trial_done_;
+  ProbeTarget trial_target_;
+  std::unique_ptr<ProbeAttempt> trial_;
+  Timer trial_timer_;
   std::unique_ptr<LivenessProbe> liveness_;
-  std::unique_ptr<DefaultLiveness> default_liveness_;
+  std::unique_ptr<PatientLiveness> patient_liveness_;
   std::unique_ptr<MemoryWatch> memory_;
   std::optional<DueRestart> due_restart_;
   Timer turn_check_;

@@ -34,7 +34,7 @@ void OrderedStop::advance() {
     const bool waits =
         generation->hasProcess() && order_lasts_.pending() && !next.contains(id.ref.service);
     if (waits || !asked_.insert(id).second) continue;
-    generation->stop(request_, [this, id](bool) {
+    generation->stop(request_, [this, id](const act::AnswerStops&) {
       ended_.insert(id);
       advance_ = loop_.after(Millis(0), [this] { advance(); });
     });

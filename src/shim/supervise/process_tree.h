@@ -42,6 +42,7 @@ class ProcessTree {
   virtual void signalAll(int signal) = 0;
   // A container leaves no cores, so it has the default.
   virtual SignalState signalState() const { return {}; }
+  virtual bool catchesStopSignal() const { return false; }  // see SignalState::may_save
   virtual Jvms jvms() const { return {}; }
   // While a thread dump is printed, standard output stays out of the exit's last lines.
   virtual void setPrintsStacks(bool /*prints*/) {}
@@ -50,6 +51,8 @@ class ProcessTree {
   virtual void abandon() = 0;
   virtual void reap() = 0;
   virtual void close() = 0;
+  // Puts the shim settings of a changed spec into force.
+  virtual void followSettings() {}
   // Writes unfinished lines of output, because no other supervisor will.
   virtual void flushOutput() = 0;
 
@@ -68,6 +71,8 @@ class ProcessTree {
   virtual void aim(ProbeTarget& /*target*/) const {}
   // Why clients could not reach a program that has passed its probe; empty if they could.
   virtual std::string whyUnreachable() const { return {}; }
+  // Empty if the program listens on one of the TCP ports that it binds itself.
+  virtual std::string whyNotListening() const { return {}; }
   // Empty unless a helper of its network keeps ending.
   virtual std::string networkProblem() const { return {}; }
 

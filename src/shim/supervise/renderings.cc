@@ -1,9 +1,11 @@
 #include "shim/supervise/renderings.h"
 
-#include "shim/decide/defaults.h"
+#include "protocol/shim_settings.h"
+#include "shim/decide/forwarded_links.h"
 #include "shim/decide/redaction.h"
 #include "shim/decide/reports.h"
 #include "shim/releases/generation_files.h"
+#include "shim/supervise/check_trial.h"
 
 namespace cctl::shim {
 namespace {
@@ -38,6 +40,8 @@ Result<void> outcomeOf(const CommandResult& result, const std::string& program,
 
 protocol::GenerationSpec reconfigured(protocol::GenerationSpec spec,
                                       const protocol::ReconfigureRequest& request) {
+  if (request.shim_settings)
+    spec = protocol::withShimSettings(std::move(spec), *request.shim_settings);
   spec.argv = request.argv;
   spec.env = request.env;
   spec.config = request.config;
@@ -73,11 +77,30 @@ Command::Done Renderings::afterCommand(const protocol::GenerationSpec& spec,
                                        const protocol::TimedCommand& command, ReplyTo<void> done) {
   return [this, id = GenerationId::of(spec), program = command.argv.front(), secrets = spec.secrets,
           done](const CommandResult& result) {
-    const auto ended = busy_.extract(id);
-    generations_.unpin(id);
-    done(outcomeOf(result, program, secrets));
-    for (const auto& retry : ended.mapped().deferred) retry();
+    endBusy(id, [&] { done(outcomeOf(result, program, secrets)); });
   };
+}
+
+void Renderings::endBusy(const GenerationId& id, const std::function<void()>& answer) {
+  const auto ended = busy_.extract(id);
+  generations_.unpin(id);
+  answer();
+  for (const auto& retry : ended.mapped().deferred) retry();
+}
+
+// The result is that of tryChecks().
+void Renderings::checkAndTry(const protocol::ReconfigureRequest& request,
+                             const protocol::GenerationSpec& after,
+                             const ReplyTo<std::string>& done) {
+  const auto id = GenerationId::of(after);
+  check(after, Driver::Files::kStaged, [=, this](const Result<void>& checked) {
+    if (!checked) return done(fail(checked.error()));
+    Generation* loaded = generations_.find(id);
+    if (!request.tries_checks || loaded == nullptr) return done(std::string());
+    setBusy(id, nullptr);
+    tryChecks(*loaded, after,
+              [=, this](const Result<std::string>& tried) { endBusy(id, [&] { done(tried); }); });
+  });
 }
 
 void Renderings::check(const protocol::GenerationSpec& spec, Driver::Files files,
@@ -147,7 +170,12 @@ Result<protocol::GenerationSpec> Renderings::renderingFor(
 
 Result<void> Renderings::putInForce(const protocol::GenerationSpec& spec) {
   CCTL_CHECK(storage_.rewriteFiles(spec));
-  if (Generation* loaded = generations_.find(GenerationId::of(spec))) loaded->rerender(spec);
+  const auto id = GenerationId::of(spec);
+  if (auto links = forwardedLinks(spec); links != storage_.find(id)->links) {
+    storage_.find(id)->links = std::move(links);
+    storage_.touch();
+  }
+  if (Generation* loaded = generations_.find(id)) loaded->rerender(spec);
   return {};
 }
 
@@ -160,7 +188,7 @@ void Renderings::rewrite(protocol::ReconfigureRequest request,
   if (deferWhileBusy(id, [=, this] { rewrite(request, done); })) return;
   const protocol::GenerationSpec after = reconfigured(*before, request);
   if (const auto valid = checkSpec(after); !valid) return done(fail(valid.error()));
-  check(after, Driver::Files::kStaged, [=, this](const Result<void>& checked) {
+  checkAndTry(request, after, [=, this](const Result<std::string>& checked) {
     if (!checked) {
       storage_.journal(
           eventAbout(id, protocol::EventKind::kRefused, checked.error().message, request.caller));
@@ -168,6 +196,10 @@ void Renderings::rewrite(protocol::ReconfigureRequest request,
     }
     // The lock may have been taken over during the check, or the instance removed.
     if (const auto still = renderingFor(request); !still) return done(still);
+    std::optional<ProcessRecord>& process = storage_.find(id)->process;
+    if (process && (request.tries_checks || after.ready != before->ready) &&
+        std::exchange(process->postponed, *checked) != *checked)
+      storage_.touch();
     if (const auto written = putInForce(after); !written) return done(fail(written.error()));
     journalRequest(storage_, id, request.caller, "reconfigure");
     done(before);
@@ -199,13 +231,16 @@ void Renderings::reload(const GenerationId& id, int default_signal, ReplyTo<void
 // After a failed reload the process still uses the previous rendering. It is restored, so that the
 // next command sees that the generation is out of date.
 void Renderings::reconfigure(const protocol::ReconfigureRequest& request,
-                             ReplyTo<protocol::Empty> done) {
+                             ReplyTo<protocol::ReconfigureReply> done) {
   rewrite(request, [=, this](const Result<protocol::GenerationSpec>& before) {
     if (!before) return done(fail(before.error()));
-    if (request.signal <= 0) return done(protocol::Empty{});
     const GenerationId id{request.instance, before->generation};
+    protocol::ReconfigureReply reply;
+    if (const auto& process = storage_.find(id)->process; process && request.tries_checks)
+      reply.postponed = process->postponed;
+    if (request.signal <= 0) return done(reply);
     reload(id, request.signal, [=, this](const Result<void>& reloaded) {
-      if (reloaded) return done(protocol::Empty{});
+      if (reloaded) return done(reply);
       Error error = reloaded.error();
       if (generations_.find(id))
         if (const auto restored = putInForce(*before); !restored)

@@ -16,7 +16,8 @@ class Renderings {
       : platform_(platform), storage_(platform.storage), generations_(generations) {}
 
   void prepare(const protocol::PrepareRequest& request, ReplyTo<protocol::Empty> done);
-  void reconfigure(const protocol::ReconfigureRequest& request, ReplyTo<protocol::Empty> done);
+  void reconfigure(const protocol::ReconfigureRequest& request,
+                   ReplyTo<protocol::ReconfigureReply> done);
   // Checks the new rendering and puts it in force. `done` gets the previous one.
   void rewrite(protocol::ReconfigureRequest request, ReplyTo<protocol::GenerationSpec> done);
   // The generation must not be busy.
@@ -34,6 +35,9 @@ class Renderings {
   Command::Done afterCommand(const protocol::GenerationSpec& spec,
                              const protocol::TimedCommand& command, ReplyTo<void> done);
   void check(const protocol::GenerationSpec& spec, Driver::Files files, ReplyTo<void> done);
+  void checkAndTry(const protocol::ReconfigureRequest& request,
+                   const protocol::GenerationSpec& after, const ReplyTo<std::string>& done);
+  void endBusy(const GenerationId& id, const std::function<void()>& answer);
   [[nodiscard]] Result<GenerationRecord*> writeAllocated(const protocol::PrepareRequest& request);
   [[nodiscard]] Result<protocol::GenerationSpec> renderingFor(
       const protocol::ReconfigureRequest& request);

@@ -27,7 +27,9 @@ using protocol::StopReply;
 Generation::OnStarted answerStartDurably(Storage& storage, ReplyTo<protocol::StartReply> done) {
   return [&storage, done](const protocol::StartReply& reply) {
     answerDurably(storage, done, reply,
-                  reply.state == InstanceState::kReady ? "the instance is ready" : "the instance has started and is not ready");
+                  reply.state == InstanceState::kReady
+                      ? "the instance is ready"
+                      : "the instance has started and is not ready");
   };
 }
 
@@ -37,7 +39,7 @@ void answerStop(Storage& storage, bool in_handover, const ReplyTo<StopReply>& do
   in_handover ? done(reply) : answerDurably(storage, done, reply, "the instance has stopped");
 }
 
-void stopAll(const std::vector<Generation*>& generations,
+void stopAll(const std::vector<Generation*>& generations, const on::Stop& request,
              const std::function<void(const StopReply&)>& done) {
   if (generations.empty()) return done({});
   struct Progress {
@@ -48,10 +50,14 @@ void stopAll(const std::vector<Generation*>& generations,
   progress->left = generations.size();
   for (Generation* generation : generations) {
     const bool ran = generation->hasProcess();
-    progress->reply.stopped += ran ? 1 : 0;
-    progress->reply.ended_run |= ran && generation->spec().schedule;
-    generation->stop({}, [progress, done](bool killed) {
-      progress->reply.killed |= killed;
+    const bool is_job = generation->spec().schedule.has_value();
+    generation->stop(request, [=](const act::AnswerStops& answer) {
+      const bool ended = ran && !answer.run_goes_on;
+      progress->reply.stopped += ended ? 1 : 0;
+      progress->reply.ended_run |= ended && is_job;
+      progress->reply.killed |= answer.killed;
+      progress->reply.cut_save |= answer.cut_save;
+      progress->reply.run_goes_on |= answer.run_goes_on;
       if (--progress->left == 0) done(progress->reply);
     });
   }
@@ -190,7 +196,7 @@ void Supervisor::prepare(const protocol::PrepareRequest& request, Done<protocol:
 }
 
 void Supervisor::reconfigure(const protocol::ReconfigureRequest& request,
-                             Done<protocol::Empty> done) {
+                             Done<protocol::ReconfigureReply> done) {
   renderings_->reconfigure(request, std::move(done));
 }
 
@@ -225,6 +231,7 @@ Result<Generation*> Supervisor::admitStart(const protocol::StartRequest& request
   // A generation that waits for a restart counts too, because it would come back by itself.
   for (const Generation* other : generations_->of(ref))
     if (other != chosen && !other->state().atRest() &&
+        !(other->record().finishes_run && chosen->spec().schedule) &&
         !mayRunTogether(chosen->spec(), other->spec()))
       return fail(Code::kRefused,
                   "{} is stateful, and generation {} still uses its data directory: stop that "
@@ -329,9 +336,10 @@ void Supervisor::stop(const protocol::StopRequest& request, Done<StopReply> done
   storage_.touch();
   generations_->passOnCurrent(instance, request.back_to);
   journalRequest(storage_, id, request.caller, request.hold ? "stop" : "stop this generation");
-  stopAll(stopping, [this, in_handover = request.in_handover, done](const StopReply& reply) {
-    answerStop(storage_, in_handover, done, reply);
-  });
+  stopAll(stopping, {.after_run = request.after_run},
+          [this, in_handover = request.in_handover, done](const StopReply& reply) {
+            answerStop(storage_, in_handover, done, reply);
+          });
 }
 
 void Supervisor::forget(const protocol::ForgetRequest& request, Done<StopReply> done) {
@@ -354,7 +362,7 @@ void Supervisor::forget(const protocol::ForgetRequest& request, Done<StopReply> 
     guests_->followSoon();
     answerStop(storage_, in_handover, done, *reply);
   };
-  stopAll(generations_->of(ref),
+  stopAll(generations_->of(ref), {},
           [=, this](const StopReply& reply) { answerStop(storage_, in_handover, remove, reply); });
 }
 
@@ -432,7 +440,10 @@ std::optional<InstanceRef> Supervisor::instanceOf(int pid) const {
 Result<protocol::GenerationSpec> Supervisor::generation(
     const protocol::GenerationRequest& request) {
   CCTL_TRY(const GenerationId id, generations_->resolve({request.instance, request.generation}));
-  return storage_.readSpec(id);
+  CCTL_TRY(protocol::GenerationSpec spec, storage_.readSpec(id));
+  if (const std::optional<ProcessRecord>& process = storage_.find(id)->process)
+    spec.needs_at_start = process->needs;
+  return spec;
 }
 
 std::vector<protocol::InstanceStatus> Supervisor::status(const std::string& service,
@@ -453,7 +464,8 @@ std::vector<protocol::InstanceStatus> Supervisor::status(const std::string& serv
       if ((loaded->isParked() && !loaded->isPaused()) || (status.waits && !status.data_of.empty()))
         if (std::string why = guests_->whyClosed(loaded->spec()); !why.empty())
           status.note = std::move(why);
-      if (status.pid != 0) status.network_problem = loaded->tree().networkProblem();
+      if (status.pid != 0 && status.network_problem.empty())
+        status.network_problem = loaded->tree().networkProblem();
       if (platform_.add_address) platform_.add_address(loaded->spec(), status);
       if (!instance.held) status.blocked = platform_.blocked(status.service);
       if (platform_.layer_databases && loaded->spec().container)

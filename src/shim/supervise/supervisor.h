@@ -55,7 +55,8 @@ class Supervisor {
   // Starts a run of a scheduled job, and returns its start time.
   [[nodiscard]] Result<WallTime> runJob(const protocol::InstanceRef& ref,
                                         const protocol::Caller& caller);
-  void reconfigure(const protocol::ReconfigureRequest& request, Done<protocol::Empty> done);
+  void reconfigure(const protocol::ReconfigureRequest& request,
+                   Done<protocol::ReconfigureReply> done);
   void fence(const protocol::FenceRequest& request, Done<protocol::Empty> done);
   void forget(const protocol::ForgetRequest& request, Done<protocol::StopReply> done);
   [[nodiscard]] Result<protocol::GenerationSpec> generation(

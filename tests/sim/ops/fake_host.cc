@@ -18,6 +18,7 @@
 #include "protocol/recheck.h"
 #include "protocol/releases.h"
 #include "protocol/runs.h"
+#include "protocol/shim_settings.h"
 #include "protocol/staging.h"
 #include "protocol/watch.h"
 #include "sim/ops/fake_release.h"
@@ -149,6 +150,9 @@ class Handler {
     spec->secrets = request.secrets;
     spec->needs = request.needs;
     if (request.sets_backup) spec->backup = request.backup;
+    if (request.shim_settings) *spec = withShimSettings(*spec, *request.shim_settings);
+    if (!request.spec_digest.empty()) spec->spec_digest = request.spec_digest;
+    if (!request.facts.empty()) spec->facts = request.facts;
     generation.spec = std::move(spec);
     return number;
   }

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "shim/decide/defaults.h"
+#include "shim/decide/forwarded_links.h"
 #include "sim/supervisor/machine.h"
 
 namespace cctl::shim::sim {

@@ -1,5 +1,6 @@
-// The liveness check of a manifest that sets none of its numbers. Slow is not dead: a late answer
-// counts, and so does a server that is working off its accept queue.
+// The liveness check of a manifest that sets no `timeout`. Slow is not dead: a late answer counts,
+// and so does a server that is working off its accept queue. Each interval without an answer is one
+// failure.
 #pragma once
 
 #include "shim/os/accept_queue.h"
@@ -7,16 +8,19 @@
 
 namespace cctl::shim {
 
-class DefaultLiveness {
+class PatientLiveness {
  public:
-  static constexpr Millis kInterval{5'000};
-  static constexpr int kFailures = 6;  // each interval without an answer is one
+  struct Periods {
+    Millis interval{5'000};
+    int failures = 6;
+    bool operator==(const Periods&) const = default;
+  };
 
   using ReadQueue = std::function<AcceptQueue()>;
   // `loop` must outlive it. `on_change` may destroy it.
   // With `is_on_trial`, three quick failures suffice until it has passed once. A rollout thus sees
   // a check that can never pass.
-  DefaultLiveness(EventLoop& loop, ProbeTarget target, ReadQueue read_queue,
+  PatientLiveness(EventLoop& loop, ProbeTarget target, Periods periods, ReadQueue read_queue,
                   LivenessProbe::OnChange on_change, bool is_on_trial = false);
 
  private:
@@ -26,6 +30,7 @@ class DefaultLiveness {
 
   EventLoop& loop_;
   ProbeTarget target_;
+  const Periods periods_;
   const ReadQueue read_queue_;
   const LivenessProbe::OnChange on_change_;
   bool is_on_trial_;

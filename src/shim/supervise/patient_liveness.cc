@@ -1,4 +1,4 @@
-#include "shim/supervise/default_liveness.h"
+#include "shim/supervise/patient_liveness.h"
 
 #include <algorithm>
 
@@ -10,28 +10,30 @@ constexpr Millis kTrialInterval{1'000};
 
 }  // namespace
 
-DefaultLiveness::DefaultLiveness(EventLoop& loop, ProbeTarget target, ReadQueue read_queue,
-                                 LivenessProbe::OnChange on_change, bool is_on_trial)
+PatientLiveness::PatientLiveness(EventLoop& loop, ProbeTarget target, Periods periods,
+                                 ReadQueue read_queue, LivenessProbe::OnChange on_change,
+                                 bool is_on_trial)
     : loop_(loop),
       target_(std::move(target)),
+      periods_(periods),
       read_queue_(std::move(read_queue)),
       on_change_(std::move(on_change)),
       is_on_trial_(is_on_trial) {
-  timer_ = loop_.after(is_on_trial ? kTrialInterval : kInterval, [this] { attempt(); });
+  timer_ = loop_.after(is_on_trial ? kTrialInterval : periods_.interval, [this] { attempt(); });
 }
 
-void DefaultLiveness::attempt() {
+void PatientLiveness::attempt() {
   begun_ = loop_.now();
   queue_.reset();
   has_worked_ = false;
-  target_.attempt_timeout = kInterval * std::max(1, kFailures - failed_);
+  target_.attempt_timeout = periods_.interval * std::max(1, periods_.failures - failed_);
   attempt_ = ProbeAttempt::begin(
       loop_, target_,
       [this](Verdict verdict, const std::string& answer) { onAnswer(verdict, answer); });
   watchQueue();
 }
 
-void DefaultLiveness::watchQueue() {
+void PatientLiveness::watchQueue() {
   timer_ = loop_.after(kReadQueueEvery, [this] {
     AcceptQueue now = read_queue_();
     has_worked_ = queue_ && isWorkingOff(*queue_, now);
@@ -40,19 +42,21 @@ void DefaultLiveness::watchQueue() {
   });
 }
 
-void DefaultLiveness::onAnswer(Verdict verdict, const std::string& answer) {
+void PatientLiveness::onAnswer(Verdict verdict, const std::string& answer) {
   const auto took = std::chrono::ceil<Millis>(loop_.now() - begun_);
-  const bool was_failing = failed_ >= kFailures;
+  const bool was_failing = failed_ >= periods_.failures;
   is_on_trial_ = is_on_trial_ && verdict == Verdict::kBad && took < kTrialInterval && !was_failing;
   if (verdict == Verdict::kGood)
     failed_ = 0;
   else if (verdict == Verdict::kBad && !has_worked_)
     failed_ = std::min(
-        kFailures, failed_ + std::max(is_on_trial_ ? 2 : 1, static_cast<int>(took / kInterval)));
-  timer_ = loop_.after(std::max(Millis(0), (is_on_trial_ ? kTrialInterval : kInterval) - took),
-                       [this] { attempt(); });
+        periods_.failures,
+        failed_ + std::max(is_on_trial_ ? 2 : 1, static_cast<int>(took / periods_.interval)));
+  timer_ =
+      loop_.after(std::max(Millis(0), (is_on_trial_ ? kTrialInterval : periods_.interval) - took),
+                  [this] { attempt(); });
   const LivenessProbe::OnChange on_change = on_change_;
-  if (was_failing != (failed_ >= kFailures)) on_change(was_failing, answer);
+  if (was_failing != (failed_ >= periods_.failures)) on_change(was_failing, answer);
 }
 
 }  // namespace cctl::shim

@@ -1,0 +1,128 @@
+#include "model/config/defaults.h"
+
+#include <algorithm>
+
+#include "model/config/master_service.h"
+#include "model/config/unset_keys.h"
+#include "model/render/member_uses.h"
+
+namespace cctl {
+namespace {
+
+constexpr Millis kListenerTimeout = std::chrono::minutes(5);
+constexpr Millis kReadyInterval{5'000};
+constexpr Millis kReadyCommandInterval{30'000};
+constexpr int kPrivateLogMode = 0640;
+
+struct DefaultValues {
+  bool has_own_account;
+  bool awaits_listener;
+  bool repeats_readiness;
+  Liveness partly_written_liveness;  // also that of a watchdog
+  Millis saving_grace;
+  bool has_private_logs;
+  bool follows_endpoints;
+};
+
+DefaultValues valuesOf(Defaults defaults) {
+  if (defaults == Defaults::kUpTo0_11)
+    return {.has_own_account = false,
+            .awaits_listener = false,
+            .repeats_readiness = false,
+            .partly_written_liveness = {{}, Millis(1'000), Millis(500), 3},
+            .saving_grace = Millis(0),
+            .has_private_logs = false,
+            .follows_endpoints = false};
+  return {.has_own_account = true,
+          .awaits_listener = true,
+          .repeats_readiness = true,
+          .partly_written_liveness = {},
+          .saving_grace = std::chrono::minutes(5),
+          .has_private_logs = true,
+          .follows_endpoints = true};
+}
+
+void completeReadiness(const DefaultValues& values, Manifest& manifest) {
+  Health& health = manifest.health;
+  const bool has_probe = !std::holds_alternative<NoProbe>(health.ready);
+  const bool has_timeout = setsKey(manifest, "health.start_timeout");
+  health.may_start_late = manifest.stateful && !has_timeout;
+  health.awaits_listener =
+      values.awaits_listener && !manifest.container && !setsKey(manifest, "health.ready") &&
+      std::ranges::any_of(manifest.ports, [](const Port& one) { return !one.udp && !one.socket; });
+  if (health.awaits_listener && !has_timeout) health.start_timeout = kListenerTimeout;
+
+  health.repeats_by_default = values.repeats_readiness && (has_probe || manifest.container) &&
+                              !setsKey(manifest, "health.ready.interval") &&
+                              !std::holds_alternative<NotifyProbe>(health.ready) &&
+                              !manifest.isReplicaSet() && !isBuiltIn(manifest.service);
+  if (health.repeats_by_default && has_probe)
+    health.ready_interval =
+        std::holds_alternative<ExecProbe>(health.ready) ? kReadyCommandInterval : kReadyInterval;
+}
+
+void completeLiveness(const DefaultValues& values, Manifest& manifest) {
+  std::optional<Liveness>& live = manifest.health.live;
+  if (!live) return;
+  const bool has_interval = setsKey(manifest, "health.live.interval");
+  const bool has_failures = setsKey(manifest, "health.live.failures");
+  if (!has_interval && !has_failures && !live->timeout &&
+      !std::holds_alternative<NotifyProbe>(live->probe))
+    return;
+  const Liveness& usual = values.partly_written_liveness;
+  if (!has_interval) live->interval = usual.interval;
+  if (!has_failures) live->failures = usual.failures;
+  if (!live->timeout) live->timeout = usual.timeout;
+}
+
+}  // namespace
+
+bool isBuiltIn(const ServiceName& service) {
+  const std::string& name = service.str();
+  return name == kMasterService || name == kIngressService || name == kConsulService;
+}
+
+void applyDefaults(Manifest& manifest) {
+  const DefaultValues values = valuesOf(manifest.defaults);
+  manifest.has_default_user = values.has_own_account && manifest.user.empty() &&
+                              !manifest.container && !isBuiltIn(manifest.service);
+  if (manifest.has_default_user) manifest.user = kAutoUser;
+  if (!manifest.logs.mode && (values.has_private_logs || manifest.user == kAutoUser))
+    manifest.logs.mode = kPrivateLogMode;
+  for (ServiceLink& link : manifest.links)
+    link.waits_once = !setsKey(manifest, "connect." + link.name + ".wait");
+  if (manifest.isJob()) return;
+  completeReadiness(values, manifest);
+  completeLiveness(values, manifest);
+  manifest.restart.retries_slowly =
+      manifest.restart.policy != RestartPolicy::kNever && !setsKey(manifest, "restart.limit");
+  if (manifest.stateful && !setsKey(manifest, "stop.grace"))
+    manifest.stop.saving_grace = values.saving_grace;
+}
+
+void applyDefaultReactions(Manifest& manifest, const std::map<std::string, Template>& templates) {
+  manifest.default_on_change.clear();
+  if (!valuesOf(manifest.defaults).follows_endpoints || manifest.depends_on.empty() ||
+      manifest.isJob() || isBuiltIn(manifest.service))
+    return;
+  std::vector<TemplateText> files;
+  for (const ConfigFile& file : manifest.config)
+    if (const auto found = templates.find(file.template_name);
+        found != templates.end() && !file.verbatim)
+      files.push_back({found->second.text, {}});
+  std::vector<TemplateText> of_process = manifest.run;
+  for (const auto& [name, value] : manifest.env) of_process.push_back(value);
+
+  for (const ServiceName& needed : manifest.depends_on) {
+    if (manifest.on_change.contains(needed)) continue;
+    const bool needs_new_process = mayUseMember(of_process, "services", needed.str());
+    if (!needs_new_process && !mayUseMember(files, "services", needed.str())) continue;
+    OnChange& action = manifest.default_on_change[needed];
+    if (manifest.reload && !needs_new_process)
+      action = OnChange::kReload;
+    else
+      action = manifest.stateful ? OnChange::kNone : OnChange::kRestart;
+  }
+}
+
+}  // namespace cctl

@@ -1,0 +1,22 @@
+// What a manifest's omitted keys mean, where that is more than one fixed value.
+//
+// An inventory always has the current defaults. A stored spec keeps those with which it was
+// deployed, so an upgrade of clusterctl changes no service, and a rollback restores what ran.
+#pragma once
+
+#include <map>
+#include <string>
+
+#include "model/config/inventory.h"
+
+namespace cctl {
+
+// The masters, the ingress and the Consul agent, which some defaults leave out.
+bool isBuiltIn(const ServiceName& service);
+
+// Call it once all written keys are read.
+void applyDefaults(Manifest& manifest);
+// Fills Manifest::default_on_change, which depends on the templates.
+void applyDefaultReactions(Manifest& manifest, const std::map<std::string, Template>& templates);
+
+}  // namespace cctl
