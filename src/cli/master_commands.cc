@@ -1,8 +1,10 @@
 #include "cli/master_commands.h"
 
+#include <algorithm>
 #include <nlohmann/json.hpp>
 
 #include "cli/app.h"
+#include "cli/exit_codes.h"
 #include "cli/format/instance_status.h"
 #include "ops/masters/bundle_loading.h"
 
@@ -66,7 +68,54 @@ Globals globalsOf(const serve::CommandCall& call) {
   return globals;
 }
 
+// Whether the command has gone on to its end without some hosts or instances. Only a move, which
+// lists `services`, can also stop early with one of these exit codes.
+bool hasLeftSomeOut(int exit, const Json& printed) {
+  return (exit == kExitFailed || exit == kExitUnreachable) && printed.is_object() &&
+         !(printed.contains("services") && printed.value("error", Json()).is_string());
+}
+
+bool listsFailures(const Json& printed) {
+  const Json services = printed.value("services", Json::array());
+  return !printed.value("failures", Json()).empty() ||
+         std::any_of(services.begin(), services.end(), listsFailures);
+}
+
+std::string summaryOfExit(int exit) {
+  switch (exit) {
+    case kExitOk:
+      return "Done";
+    case kExitFailed:
+      return "A host or an instance failed";
+    case kExitRolledBack:
+      return "The change failed and was rolled back";
+    case kExitUnreachable:
+      return "Hosts were unreachable";
+    case kExitPartial:
+      return "The change is partly done";
+    case kExitLocked:
+      return "Another operation holds the lock";
+    case kExitStalePlan:
+      return "The plan is out of date";
+    case kExitNoQuorum:
+      return "The registry has no quorum";
+    case kExitRefused:
+      return "Refused by policy";
+    case kExitInterrupted:
+      return "Interrupted";
+    default:
+      return "Failed";
+  }
+}
+
 }  // namespace
+
+serve::CommandVerdict MasterCommands::verdictOf(int exit, const Json& printed) const {
+  if (hasLeftSomeOut(exit, printed) &&
+      (printed.value("dry_run", false) || (exit == kExitUnreachable && !listsFailures(printed))))
+    return {.went_through = true, .summary = "Done. Unreachable hosts were skipped"};
+  return {exit == kExitOk, exit == kExitLocked, summaryOfExit(exit)};
+}
 
 Result<int> MasterCommands::run(const serve::CommandCall& call, const std::string& token,
                                 ops::EventSink& events, const CancelToken& cancel,

@@ -16,6 +16,7 @@ class MasterCommands final : public serve::CommandRunner {
   [[nodiscard]] Result<int> run(const serve::CommandCall& call, const std::string& token,
                                 ops::EventSink& events, const CancelToken& cancel,
                                 const OnObject& on_object) override;
+  serve::CommandVerdict verdictOf(int exit, const Json& printed) const override;
   Json errorJson(const Error& error) const override;
   Json instanceJson(const protocol::InstanceStatus& status, const HostName& host,
                     const std::string& address, const serve::ServiceView* service) const override;

@@ -1,6 +1,7 @@
 // The frame around all pages: navigation, the state of the connection, and the choice of the page.
 import { useEffect, useLayoutEffect } from "preact/hooks";
 
+import { dialog } from "./actions/action";
 import { ActionDialog } from "./actions/dialog";
 import { RunningOperations } from "./actions/progress";
 import { Silences, useSilences } from "./api/alerts";
@@ -111,6 +112,7 @@ export function Shell({ session }: { session: Session }) {
     if (overview.data) synchronizeClock(overview.data.now);
   }, [overview.data]);
   useLayoutEffect(() => {
+    dialog.set(null);
     scrollTo(0, 0);
     focusPage();
   }, [pageKey]);

@@ -37,8 +37,8 @@ test("the log buffer keeps only the newest lines", () => {
 });
 
 test("the log buffer shortens long lines and removes color codes", () => {
-  const lines = [logLine(1, "x".repeat(50_000)), logLine(2, "\x1b[1;31mred\x1b[0m")];
-  assert.deepEqual(textsAfterReconnect(lines, []), [`${"x".repeat(2000)}…`, "red"]);
+  const lines = [logLine(1, "x".repeat(100_000)), logLine(2, "\x1b[1;31mred\x1b[0m")];
+  assert.deepEqual(textsAfterReconnect(lines, []), [`${"x".repeat(65_536)}…`, "red"]);
 });
 
 test("a reconnect repeats no line, and keeps new lines with equal times", () => {
@@ -110,11 +110,16 @@ test("the silence of a problem covers it, and nothing of other hosts or services
   assert.equal(lib.matchersText(lib.matchersFor(problems[0])), "all alerts of web on a");
 });
 
-test("an operation that only skipped unreachable hosts went through", () => {
-  const skipped = { state: "failed", exit: 4, error: null, result: { services: [{ failures: [] }] } };
-  const lostMidway = { ...skipped, result: { services: [{ failures: [{ instance: "web/0", host: "a" }] }] } };
-  const operations = [skipped, lostMidway, { ...skipped, error: "a is unreachable" }, { ...skipped, exit: 2 }];
-  assert.deepEqual(operations.map(lib.wentThrough), [true, false, false, false]);
+test("a requested stop does not replace the last crash", () => {
+  const events = [{ kind: "exit", alert: "crash", exit: { signal: 11 } }, { kind: "exit", exit: { signal: 15 } }];
+  assert.equal(lib.lastCrashAmong(events).signal, 11);
+  assert.equal(lib.lastCrashAmong(events.slice(1)), undefined);
+});
+
+test("a search says whether it was cut", () => {
+  const lines = [logLine(1), logLine(2, "other", "web/1"), logLine(3), logLine(4)];
+  assert.deepEqual(lib.newestOfEach(lines, 2), { kept: lines.slice(1), isCut: true });
+  assert.deepEqual(lib.newestOfEach(lines, 3), { kept: lines, isCut: false });
 });
 
 test("a version is marked until a later rollout of it succeeds", () => {

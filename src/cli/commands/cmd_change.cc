@@ -56,6 +56,17 @@ Json lifecycleJson(const ops::LifecycleRequest& request, const ops::LifecycleOut
   return json;
 }
 
+// By service. A start brings an instance to the version that was deployed while it was stopped.
+Result<Json> desiredVersionsJson(ops::Operation& operation, const Placement& selected) {
+  Json versions = Json::object();
+  for (const auto& [id, host] : selected) {
+    if (versions.contains(id.service.str())) continue;
+    CCTL_TRY(const ops::Desired desired, ops::readDesired(operation.registers, id.service));
+    if (desired.rolling_to.empty()) versions[id.service.str()] = desired.version;
+  }
+  return versions;
+}
+
 int lifecycleExitCode(const ops::LifecycleOutcome& outcome) {
   if (outcome.error)
     return outcome.error->code == Code::kCancelled ? kExitInterrupted : kExitPartial;
@@ -195,8 +206,11 @@ Result<int> runLifecycle(Context& context, ops::Action action, const LifecycleOp
     return runJobs(context, *operation, outcome.selected,
                    lifecycleJson(request, outcome, exit_code));
   if (context.json()) {
-    context.printJson(
-        withPropagation(outcome.propagation, lifecycleJson(request, outcome, exit_code)));
+    Json json = lifecycleJson(request, outcome, exit_code);
+    if (request.dry_run && action == ops::Action::kStart && !options.without_quorum) {
+      CCTL_TRY(json["versions"], desiredVersionsJson(*operation, outcome.selected));
+    }
+    context.printJson(withPropagation(outcome.propagation, std::move(json)));
     return exit_code;
   }
   std::string text;

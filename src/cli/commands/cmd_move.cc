@@ -340,6 +340,7 @@ Json undrainJson(const ops::UndrainRequest& request, const ops::UndrainOutcome& 
           {"host", request.host.str()},
           {"dry_run", request.dry_run},
           {"was_drained", outcome.was_drained},
+          {"back", request.back},
           {"started", idsJson(outcome.started)},
           {"dependants", dependantsJson(outcome.dependants)},
           {"services", movesJson(outcome.back)},

@@ -265,10 +265,13 @@ std::string statusText(Context& context, const StatusView& view,
         "\n";
   for (const auto& [instance, host] : missing) instances.insert(instance);
   for (const std::string& name : serving) idle.erase(name);
-  text += fmt::format("{} of {} ready{}; {} of {} reached\n", ready.size(),
+  text += fmt::format("{} of {} ready{}; {} of {} reached{}\n", ready.size(),
                       counted(instances.size(), "instance"),
                       idle.empty() ? "" : fmt::format(", {} serving", serving.size()),
-                      view.reports.size() - unreachable, counted(view.reports.size(), "host"));
+                      view.reports.size() - unreachable, counted(view.reports.size(), "host"),
+                      view.wanted.error && unreachable > 0
+                          ? "; the instances of the others are not counted"
+                          : "");
   return text;
 }
 

@@ -40,6 +40,14 @@ class Follower {
       CCTL_TRY(again_, connectPatiently());
       connected = again_.get();
     }
+    // A stream also waits for a host that is down from the start. A refused login does not pass.
+    if (!connected && follow && connected.error().code == Code::kUnreachable &&
+        connected.error().cause != Cause::kSshLoginFailed) {
+      tell(connected.error().message + "; trying again");
+      CCTL_TRY(again_, connectPatiently());
+      connected = again_.get();
+      tell("connected");
+    }
     if (!connected) return fail(connected.error());
     const bool is_bulk = !std::is_same_v<Request, protocol::EventsRequest> && !again_;
     CCTL_TRY(HostConnection * connection, is_bulk ? fleet_.bulk(**connected) : connected);

@@ -34,6 +34,7 @@ Answer startAction(const Call& call, ActionSubject subject, const std::string& n
   if (subject == ActionSubject::kHost) request.host = name;
   if (subject == ActionSubject::kService) request.services = {name};
   request.token = call.principal.name;
+  request.basis = call.parameters.text("basis");
   request.idempotency_key = http::findHeader(call.request.headers, "idempotency-key")
                                 .value_or(call.parameters.text("idempotency_key"));
   return startOperation(call, std::move(request));
@@ -84,6 +85,10 @@ Answer postFailoverAction(const Call& call) {
 }
 
 Answer postAlertAction(const Call& call) { return startAction(call, ActionSubject::kAlerts, ""); }
+
+Answer getActions(const Call& /*call*/) {
+  return jsonResponse({{"format", 1}, {"actions", actionsJson()}});
+}
 
 Answer getOperations(const Call& call) {
   Page page(call.filter);

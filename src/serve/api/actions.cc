@@ -1,9 +1,11 @@
 #include "serve/api/actions.h"
 
 #include <algorithm>
+#include <nlohmann/json.hpp>
 
 #include "base/split.h"
 #include "model/commands/command_row.h"
+#include "serve/api/action_controls.h"
 
 namespace cctl::serve {
 namespace {
@@ -41,8 +43,9 @@ Result<std::vector<std::string>> operandsOfAction(const std::string& name,
     operands.push_back(version.str());
   }
   if (parameters.has("count")) {
-    CCTL_TRY(const int count, parameters.number("count", 0, 0, 1'000'000));
-    operands.push_back(std::to_string(count));
+    // The command answers 0 with the way to stop a service.
+    if (parameters.text("count") != "0") CCTL_CHECK(parameters.number("count", 0, 1, 10'000));
+    operands.push_back(parameters.text("count"));
   }
   return operands;
 }
@@ -76,7 +79,34 @@ Result<std::vector<std::string>> optionsOfAction(const std::vector<CommandOption
   return options;
 }
 
+Json controlJson(const ActionControl& control) {
+  return {{"key", control.key},
+          {"option", CommandOption{control.key}.spelling()},
+          {"label", control.label},
+          {"common", control.place == ControlPlace::kCommon},
+          {"excludes", control.excludes},
+          {"value", control.value.empty() ? Json(true) : Json(control.value)},
+          {"loss", control.loss}};
+}
+
 }  // namespace
+
+Json actionsJson() {
+  Json actions = Json::array();
+  for (const auto& [subject, group] :
+       {std::pair(ActionSubject::kService, "services"), std::pair(ActionSubject::kHost, "hosts"),
+        std::pair(ActionSubject::kFailover, "failover"),
+        std::pair(ActionSubject::kAlerts, "alerts")})
+    for (const CommandRow& row : commandRows()) {
+      const std::string_view name = actionOf(row, subject);
+      if (name.empty()) continue;
+      Json controls = Json::array();
+      for (const ActionControl* control : controlsOf(row, subject == ActionSubject::kHost))
+        controls.push_back(controlJson(*control));
+      actions.push_back({{"group", group}, {"action", name}, {"controls", controls}});
+    }
+  return actions;
+}
 
 Result<CommandCall> commandForAction(ActionSubject subject, const std::string& name,
                                      const std::string& action, const Parameters& parameters) {
@@ -88,7 +118,7 @@ Result<CommandCall> commandForAction(ActionSubject subject, const std::string& n
   const bool has_operand = subject != ActionSubject::kHost && !row->api_operand.empty();
   std::string known = has_operand ? fmt::format("{} ", row->api_operand) : "";
   for (const CommandOption& option : accepted) known += fmt::format("{} ", option.key);
-  CCTL_CHECK(parameters.refuseOthers(known + "dry_run lock_wait idempotency_key wait"));
+  CCTL_CHECK(parameters.refuseOthers(known + "dry_run basis lock_wait idempotency_key wait"));
   // Without an index, the command would take the service's name for a host's.
   if (subject == ActionSubject::kService && action.ends_with("drain") && !parameters.has("index"))
     return fail(Code::kUsage, "{} needs the parameter index", action);

@@ -10,6 +10,9 @@ namespace cctl::serve {
 
 enum class ActionSubject { kService, kHost, kFailover, kAlerts };
 
+// Each action with the controls of its options.
+Json actionsJson();
+
 // `name` is a valid name of the service or host. kNotFound for an unknown action; kUsage or
 // kBadInput for a parameter that the action does not take, or whose value is invalid.
 [[nodiscard]] Result<CommandCall> commandForAction(ActionSubject subject, const std::string& name,

@@ -54,6 +54,13 @@ struct CommandCall {
   std::string text() const;  // as an operator would type it
 };
 
+// What the end of a command means.
+struct CommandVerdict {
+  bool went_through = false;  // it has done, or would do, what it was asked for
+  bool met_lock = false;      // it has failed because another operation holds a lock
+  std::string summary{};      // "Hosts were unreachable"
+};
+
 // Thread-safe.
 class CommandRunner {
  public:
@@ -69,6 +76,8 @@ class CommandRunner {
                                         const OnObject& on_object) = 0;
   // What the CLI prints for such an error: {"format", "error", "exit"}.
   virtual Json errorJson(const Error& error) const = 0;
+  // `printed` is the command's JSON output, or null if it has only returned an error.
+  virtual CommandVerdict verdictOf(int exit, const Json& printed) const = 0;
   // An element of `instances` in the output of `status`. `service` is null if it is not deployed.
   virtual Json instanceJson(const protocol::InstanceStatus& status, const HostName& host,
                             const std::string& address, const ServiceView* service) const = 0;

@@ -142,7 +142,7 @@ ClusterProblems problemsFor(const Call& call, const ClusterSummary& summary) {
   return problems;
 }
 
-Json rolloutJson(const ServiceSummary& service) {
+Json rolloutJson(const ServiceSummary& service, bool is_interrupted) {
   if (service.view == nullptr || !ops::isOpen(service.view->desired)) return nullptr;
   const ops::Desired& desired = service.view->desired;
   std::set<int> done;
@@ -151,6 +151,7 @@ Json rolloutJson(const ServiceSummary& service) {
       done.insert(row.index);
   return {{"to", desired.rolling_to},
           {"by", desired.rolling_by},
+          {"running", !is_interrupted},
           {"done", done.size()},
           {"total", std::max(done.size(), static_cast<size_t>(service.desired))}};
 }
@@ -209,8 +210,10 @@ Json serviceJson(const ClusterSnapshot& snapshot, const ServiceName& name,
       {"version", desired.version},
       {"last_good", desired.last_good},
       {"rolling_to", desired.rolling_to},
-      {"rollout", rolloutJson(service)},
+      {"rollout", rolloutJson(service, isInterrupted(snapshot, name))},
       {"scale", ops::scaleJson(desired.scale)},
+      {"has_versions", manifest == nullptr || manifest->has_release},
+      {"placed", service.instances.size()},
       {"desired", service.desired},
       {"ready", service.ready},
       {"serving", service.is_job ? Json() : Json(service.serving)},
@@ -289,7 +292,7 @@ Json hostJson(const ClusterSnapshot& snapshot, const HostView& host, const HostU
       {"since", formatTime(host.since)},
       {"detail", host.detail},
       {"drained", host.drained},
-      {"address", host.address},
+      {"address", host.address.empty() ? configured.publishedAddress().value_or("") : host.address},
       {"shim_version", host.shim_version},
       {"registry_member", std::find(members.begin(), members.end(), host.name) != members.end()},
       {"master", has_master},

@@ -397,6 +397,12 @@ paths:
         "200": {description: The stream, content: {text/event-stream: {schema: {type: string}}}}
         "202": {$ref: "#/components/responses/Operation"}
         default: {$ref: "#/components/responses/Error"}
+  /api/v1/actions:
+    get:
+      summary: List the actions, each with the controls of its options
+      responses:
+        "200": {description: The actions, content: {application/json: {schema: {$ref: "#/components/schemas/Actions"}}}}
+        default: {$ref: "#/components/responses/Error"}
   /api/v1/operations:
     get:
       summary: List the operations of this master, the newest first, without progress and result
@@ -463,6 +469,7 @@ components:
             additionalProperties: false
             properties:
               dry_run: {type: boolean}
+              basis: {type: string, description: "That of a dry run. If it no longer holds, the operation ends with exit code 7."}
               idempotency_key: {type: string}
               lock_wait: {type: string, description: A duration such as 30s}
               version: {type: string}
@@ -779,12 +786,19 @@ components:
         rollout:
           type: [object, "null"]
           required: [to, by, done, total]
-          properties: {to: {type: string}, by: {type: string}, done: {type: integer}, total: {type: integer}}
+          properties:
+            to: {type: string}
+            by: {type: string}
+            done: {type: integer}
+            total: {type: integer}
+            running: {type: boolean, description: False if it was interrupted or waits at its canary}
         scale: {$ref: "#/components/schemas/Scale"}
         allows:
           type: array
           items: {enum: [scale, drain, interrupt]}
           description: Only in /api/v1/services/NAME. Those of these actions that the service allows now, whatever the token's role.
+        has_versions: {type: boolean, description: "False with `release: none`"}
+        placed: {type: integer, description: "All instances, as `status` counts them"}
         desired: {type: integer, description: "Instances that should run, without the drained ones"}
         ready: {type: integer}
         serving: {type: [integer, "null"], description: Instances that serve; null for a job}
@@ -1106,6 +1120,32 @@ components:
         subject: {type: string, description: A host or an instance; may be empty}
         text: {type: string}
         details: {type: array, items: {type: string}}
+    Actions:
+      type: object
+      required: [format, actions]
+      properties:
+        format: {const: 1}
+        actions:
+          type: array
+          items:
+            type: object
+            required: [group, action, controls]
+            properties:
+              group: {enum: [services, hosts, failover, alerts], description: The first part of its path}
+              action: {type: string}
+              controls:
+                type: array
+                items:
+                  type: object
+                  required: [key, option, label, common, excludes, value, loss]
+                  properties:
+                    key: {type: string, description: The parameter}
+                    option: {type: string, description: Its name on the command line}
+                    label: {type: string}
+                    common: {type: boolean}
+                    excludes: {type: string, description: "The key of a control that cannot be set too, or empty"}
+                    value: {type: [boolean, string], description: Of the parameter while the control is set}
+                    loss: {type: string, description: "What the user gives up, or empty"}
     Operation:
       type: object
       required: [format, id, action, service, host, command, by, dry_run, state, began, ended, exit, error]
@@ -1123,6 +1163,13 @@ components:
         ended: {type: [string, "null"]}
         exit: {type: [integer, "null"], description: The exit code of the command}
         error: {type: [string, "null"]}
+        went_through: {type: boolean, description: "Of an ended action. It has done, or would do, what was asked for."}
+        summary: {type: string, description: What its end means}
+        waivers: {type: array, items: {type: string}, description: Parameters that let a refused action go ahead}
+        basis: {type: string, description: Of a dry run. Send it with the real request.}
+        stale: {type: boolean, description: "Nothing was changed, because the request's `basis` no longer holds"}
+        interrupted_by: {type: string, description: The name of the token that has cancelled it}
+        reported: {type: string, description: "While another master runs it: the time of that master's last report"}
         progress: {type: array, items: {$ref: "#/components/schemas/Progress"}, description: At most the newest 1000}
         output: {type: [string, "null"], description: The standard output of a command from /api/v1/commands}
         code: {type: string, description: The kind of an error that is not in `output`}

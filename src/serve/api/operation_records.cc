@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <nlohmann/json.hpp>
+#include <utility>
 
 #include "base/digest.h"
 #include "base/stored_format.h"
@@ -30,7 +31,8 @@ JsonText encodeOperationRecords(const OperationRecords& records) {
                     {"renewed", formatTime(one.renewed)},
                     {"ended", one.has_ended},
                     {"operation", Json::parse(one.operation.text)},
-                    {"cancel", one.cancel}});
+                    {"cancel", one.cancel},
+                    {"cancelled_by", one.cancelled_by}});
   return {dumpJson({{"format", kOperationsFormat}, {"operations", list}})};
 }
 
@@ -47,7 +49,8 @@ Result<OperationRecords> decodeOperationRecords(const JsonText& value) {
                          parseTime(one.value("renewed", "")).value_or(WallTime{}),
                          one.at("ended"),
                          {dumpJson(one.at("operation"))},
-                         one.at("cancel")});
+                         one.at("cancel"),
+                         one.value("cancelled_by", "")});
   } catch (const Json::exception& error) {
     return fail(Code::kCorrupt, "register operations: {}", jsonProblem(error));
   }
@@ -79,6 +82,7 @@ void putOperationRecord(OperationRecord record, OperationRecords& records) {
   const auto same = std::ranges::find(records, record.id, &OperationRecord::id);
   if (same != records.end()) {
     record.cancel = same->cancel;
+    record.cancelled_by = same->cancelled_by;
     if (same->owner == record.owner && !same->has_ended) *same = std::move(record);
     return;
   }
@@ -112,10 +116,12 @@ Result<OperationRecord> readOperationRecord(registry::Registers& registers, cons
   return recordIn(stored, id);
 }
 
-Result<void> cancelRecordedOperation(registry::Registers& registers, const std::string& id) {
+Result<void> cancelRecordedOperation(registry::Registers& registers, const std::string& id,
+                                     const std::string& token) {
   CCTL_CHECK(changeOperationRecords(registers, id, [&](OperationRecords& records) {
     for (OperationRecord& one : records)
-      if (one.id == id && !one.has_ended) one.cancel = true;
+      if (one.id == id && !one.has_ended && !std::exchange(one.cancel, true))
+        one.cancelled_by = token;
   }));
   return {};
 }

@@ -15,8 +15,9 @@ struct OperationRecord {
   std::vector<std::string> services;
   WallTime renewed{};
   bool has_ended = false;
-  JsonText operation{};  // as the API returns it
-  bool cancel = false;   // another master asks the owner to interrupt it
+  JsonText operation{};        // as the API returns it
+  bool cancel = false;         // another master asks the owner to interrupt it
+  std::string cancelled_by{};  // the token that has asked
 
   bool isLost(WallTime now) const { return !has_ended && now - renewed > kLostAfter; }
 };
@@ -32,6 +33,6 @@ JsonText shortenedOperation(Json operation);
 [[nodiscard]] Result<OperationRecord> readOperationRecord(registry::Registers& registers,
                                                           const std::string& id);
 [[nodiscard]] Result<void> cancelRecordedOperation(registry::Registers& registers,
-                                                   const std::string& id);
+                                                   const std::string& id, const std::string& token);
 
 }  // namespace cctl::serve

@@ -4,7 +4,10 @@
 #include <array>
 #include <nlohmann/json.hpp>
 
+#include "serve/api/action_basis.h"
+#include "serve/api/handlers.h"
 #include "serve/api/repeater.h"
+#include "serve/api/waivers.h"
 
 namespace cctl::serve {
 namespace {
@@ -58,6 +61,7 @@ Result<Json> recordedJson(registry::Registers& registers, const std::string& id,
     return fail(Code::kUnknownOutcome, "the master that ran operation {} has not reported since {}",
                 id, formatTime(record.renewed));
   Json json = Json::parse(record.operation.text);
+  if (!record.has_ended) json["reported"] = formatTime(record.renewed);
   std::erase_if(json.at("progress").get_ref<Json::array_t&>(),
                 [&](const Json& entry) { return entry.at("number").get<uint64_t>() <= after; });
   return json;
@@ -106,13 +110,21 @@ std::shared_ptr<const CancelToken> ApiOperation::next() {
   return cancel_ ? changed_.next() : nullptr;
 }
 
-void ApiOperation::cancel() {
+void ApiOperation::cancel(const std::string& token) {
   const std::lock_guard lock(mutex_);
+  if (cancel_ && interrupted_by_.empty()) interrupted_by_ = token;
   if (cancel_) cancel_->cancel();
 }
 
 Json ApiOperation::describe(const std::optional<Ending>& ending) const {
   Json json = runningJson(id_, request_, began_);
+  if (!interrupted_by_.empty()) json["interrupted_by"] = interrupted_by_;
+  if (ending && !request_.command.terminal)
+    json.update({{"went_through", ending->verdict.went_through},
+                 {"summary", ending->verdict.summary},
+                 {"waivers", ending->waivers},
+                 {"basis", ending->basis},
+                 {"stale", ending->is_stale}});
   if (ending)
     json.update({{"state", ending->exit == 0 ? "succeeded" : "failed"},
                  {"ended", formatTime(ending->at)},
@@ -152,7 +164,7 @@ void ApiOperation::record(ClusterAccess& cluster, const std::optional<Ending>& e
   const auto stored = writeOperationRecord(
       cluster.registers(), {id_, owner_, request_.services, SystemClock().wall(),
                             ending.has_value(), shortenedOperation(std::move(json))});
-  if (stored && stored->cancel) cancel();
+  if (stored && stored->cancel) cancel(stored->cancelled_by);
   if (!stored && ending)
     cluster.log(fmt::format("api: other masters will not know the result of operation {}: {}", id_,
                             stored.error().message));
@@ -169,22 +181,63 @@ void ApiOperation::onEvent(const ops::OpEvent& event) {
   changed_.notify();
 }
 
-ApiOperation::Ending ApiOperation::runCommand(CommandRunner& runner) {
-  Json result = Json::object();
-  std::string output;
+bool ApiOperation::wouldGoAhead(CommandRunner& runner, const CommandCall& dry_run) {
+  if (cancel_->cancelled()) return false;
+  SilentSink silent;
+  Json printed;
   const Result<int> code =
-      runner.run(request_.command, request_.token, *this, *cancel_, [&](const std::string& text) {
-        if (request_.command.terminal) output += text;
-        result = parseJson(text).value_or(Json::object());
+      runner.run(dry_run, request_.token, silent, *cancel_,
+                 [&](const std::string& text) { printed = parseJson(text).value_or(Json()); });
+  return code && runner.verdictOf(*code, printed).went_through;
+}
+
+ApiOperation::Ending ApiOperation::runCommand(ClusterAccess& cluster, CommandRunner& runner) {
+  Ending ending;
+  CommandCall command = request_.command;
+  const auto read_basis = [&] {
+    return readBasis(cluster.registers(), *cluster.model().inventory(), request_);
+  };
+  const auto check_basis = [&]() -> Result<void> {
+    if (request_.basis.empty()) return {};
+    CCTL_TRY(const std::string basis, read_basis());
+    ending.is_stale = basis != request_.basis;
+    if (!ending.is_stale) return {};
+    return fail(Code::kStalePlan, "nothing was changed, because the dry run is out of date");
+  };
+  // Again under the lock, because the command may have waited for another one.
+  command.authorize = [&](const Inventory& inventory) -> Result<void> {
+    if (request_.command.authorize) CCTL_CHECK(request_.command.authorize(inventory));
+    return check_basis();
+  };
+  // Before the dry run, so that a change during it makes it stale.
+  if (command.dry_run && !command.terminal) ending.basis = read_basis().value_or("");
+
+  Json result = Json::object();
+  const Result<int> code = check_basis().and_then([&] {
+    return runner.run(command, request_.token, *this, *cancel_, [&](const std::string& text) {
+      if (command.terminal) ending.output += text;
+      result = parseJson(text).value_or(Json::object());
+    });
+  });
+  if (!code) {
+    result = runner.errorJson(code.error());
+    ending.unprinted = code.error().code;
+  }
+  ending.exit = code ? *code : result.at("exit").get<int>();
+  if (const Json error = result.value("error", Json()); error.is_string())
+    ending.error = error.get<std::string>();
+  ending.result = {dumpJson(result)};
+  if (!command.terminal) {
+    ending.verdict = runner.verdictOf(ending.exit, code ? result : Json());
+    if (ending.verdict.met_lock)
+      ending.waivers = {"lock_wait"};
+    else if (command.dry_run && !ending.verdict.went_through)
+      ending.waivers = findWaivers(command, !request_.host.empty(), [&](const CommandCall& other) {
+        return wouldGoAhead(runner, other);
       });
-  if (!code) result = runner.errorJson(code.error());
-  const Json error = result.value("error", Json());
-  return {SystemClock().wall(),
-          code ? *code : result.at("exit").get<int>(),
-          error.is_string() ? std::optional(error.get<std::string>()) : std::nullopt,
-          {dumpJson(result)},
-          output,
-          code ? std::nullopt : std::optional(code.error().code)};
+  }
+  ending.at = SystemClock().wall();
+  return ending;
 }
 
 void ApiOperation::run(ClusterAccess& cluster, CommandRunner& runner) {
@@ -195,7 +248,7 @@ void ApiOperation::run(ClusterAccess& cluster, CommandRunner& runner) {
   feed_.publish("operation", fullJson());
   const Ending ending = [&] {
     const Repeater renewal(OperationRecord::kRenewEvery, [&] { record(cluster, std::nullopt); });
-    return runCommand(runner);
+    return runCommand(cluster, runner);
   }();
   record(cluster, ending);  // first, so that a client that has seen the end can ask any master
   if (changes) {
@@ -254,9 +307,9 @@ Result<std::vector<std::string>> Operations::servicesOf(const std::string& id) c
 Result<void> Operations::cancel(const std::string& id, const std::string& token) {
   const auto own = findOwn(id);
   if (own && own->hasEnded()) return {};
-  if (!own) CCTL_CHECK(cancelRecordedOperation(cluster_.registers(), id));
+  if (!own) CCTL_CHECK(cancelRecordedOperation(cluster_.registers(), id, token));
   cluster_.log(fmt::format("api: operation {} was interrupted by token {}", id, token));
-  if (own) own->cancel();
+  if (own) own->cancel(token);
   return {};
 }
 

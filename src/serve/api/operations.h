@@ -28,6 +28,7 @@ struct ActionRequest {
   std::string token{};
   std::string idempotency_key{};  // may be empty
   bool is_exclusive = false;      // the key counts on all masters, so it starts only with a quorum
+  std::string basis{};            // of the dry run that it confirms; see action_basis.h
 
   std::string service() const { return services.size() == 1 ? services.front() : ""; }
 };
@@ -47,7 +48,7 @@ class ApiOperation final : private ops::EventSink {
   bool hasEnded() const;
   // Is set at the next progress entry, and at the end; null after that. Take it before reading.
   std::shared_ptr<const CancelToken> next();
-  void cancel();
+  void cancel(const std::string& token = "");  // the one that has asked for it
 
   Json summaryJson() const;                 // without progress and result
   Json fullJson(uint64_t after = 0) const;  // with the progress entries after that number
@@ -60,10 +61,15 @@ class ApiOperation final : private ops::EventSink {
     JsonText result;
     std::string output;             // for a client's terminal
     std::optional<Code> unprinted;  // of an error that is not in the output
+    CommandVerdict verdict{};
+    std::vector<std::string> waivers{};
+    std::string basis{};    // of a dry run
+    bool is_stale = false;  // the request's basis no longer holds
   };
   void onEvent(const ops::OpEvent& event) override;
   void run(ClusterAccess& cluster, CommandRunner& runner);
-  Ending runCommand(CommandRunner& runner);
+  Ending runCommand(ClusterAccess& cluster, CommandRunner& runner);
+  bool wouldGoAhead(CommandRunner& runner, const CommandCall& dry_run);
   void record(ClusterAccess& cluster, const std::optional<Ending>& ending);
   // These two need the mutex.
   Json describe(const std::optional<Ending>& ending) const;
@@ -76,12 +82,13 @@ class ApiOperation final : private ops::EventSink {
   ChangeFeed& feed_;
   Broadcast changed_;
 
-  mutable std::mutex mutex_;  // guards these four
+  mutable std::mutex mutex_;  // guards these five
   // Empty after the end, so that a finished operation keeps no descriptor.
   std::optional<CancelToken> cancel_{std::in_place};
   std::deque<JsonText> progress_;
   uint64_t progress_count_ = 0;
   std::optional<Ending> ending_;
+  std::string interrupted_by_;
 
   std::thread thread_;
 };

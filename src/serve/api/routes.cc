@@ -45,6 +45,7 @@ std::span<const Route> allRoutes() {
       {"GET", "/api/v1/links", kRead, getLinks, "service q offset limit", true, kFilter},
       {"GET", "/api/v1/services/*/releases", kRead, getReleases, "", true, kPath},
 
+      {"GET", "/api/v1/actions", kRead, getActions},
       {"POST", "/api/v1/services/*/*", kOperate, postServiceAction, "*", false, kAction},
       {"POST", "/api/v1/hosts/*/*", kOperate, postHostAction, "*"},
       {"POST", "/api/v1/failover/*", kOperate, postFailoverAction, "*"},

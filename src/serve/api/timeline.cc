@@ -64,7 +64,9 @@ std::string plainCommand(const std::string& typed, const std::string& verb) {
 
 // "deploy 1.0 → 1.1". If no version says what was done, the command does: "scale api 8".
 std::string changeSummary(const ops::ChangeRecord& change) {
-  if ((change.action == "scale" || change.action.ends_with("drain")) &&
+  constexpr std::array<std::string_view, 6> kWithoutVersion = {"scale", "drain", "undrain",
+                                                               "stop",  "start", "restart"};
+  if (std::ranges::count(kWithoutVersion, change.action) > 0 &&
       change.command.find(" " + change.action + " ") != std::string::npos)
     return plainCommand(change.command, change.action);
   std::string text = change.action;
@@ -114,6 +116,15 @@ TimelineEntry timelineEntryOf(const ops::HistoryEntry& entry) {
           std::nullopt,
           "",
           text};
+}
+
+std::string searchedText(const TimelineEntry& entry) {
+  std::string title = entry.kind;
+  std::ranges::replace(title, '-', ' ');
+  return fmt::format("{} {} {}{}{}{} {}", entry.kind, title, entry.service,
+                     entry.index ? fmt::format("/{}", *entry.index) : "",
+                     entry.service.empty() || entry.host.empty() ? "" : " on ", entry.host,
+                     entry.text);
 }
 
 Json timelineJson(const TimelineEntry& entry) {

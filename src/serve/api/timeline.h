@@ -32,6 +32,8 @@ TimelineEntry timelineEntryOf(const ClusterEvent& event);
 TimelineEntry timelineEntryOf(const ops::HistoryEntry& entry);
 // Appends it to the earlier entries of its host. A repeated crash replaces the one before.
 void addFolded(TimelineEntry entry, std::vector<TimelineEntry>& entries);
+// All that the page shows of it, for a search.
+std::string searchedText(const TimelineEntry& entry);
 Json timelineJson(const TimelineEntry& entry);
 
 }  // namespace cctl::serve

@@ -26,7 +26,12 @@ struct TimelineQuery {
   bool spans(WallTime at) const { return at >= since.value_or(at) && at <= until.value_or(at); }
   bool wants(const ClusterEvent& event) const {
     return (all || importanceOf(event) != Importance::kRoutine) && spans(event.at) &&
-           filter.covers(event.service, event.host);
+           (filter.covers(event.service, event.host) ||
+            (!event.from.empty() && filter.covers(event.service, event.from)));
+  }
+  // The history of each affected service repeats the outage of a host.
+  bool hasOwnEvent(const ops::HistoryEntry& entry) const {
+    return entry.change.action == "host-down" && !filter.service && !all;
   }
   void add(const ClusterEvent& event, Entries& entries) const {
     if (!wants(event)) return;
@@ -65,7 +70,8 @@ void addHistory(const Call& call, const TimelineQuery& query, Entries& entries) 
   for (const Result<ops::History>& history : histories) {
     if (!history) continue;  // the events matter most when the registry is in trouble
     for (const ops::HistoryEntry& entry : history->entries)
-      if (query.spans(entry.change.began)) entries.push_back(timelineEntryOf(entry));
+      if (query.spans(entry.change.began) && !query.hasOwnEvent(entry))
+        entries.push_back(timelineEntryOf(entry));
   }
 }
 
@@ -111,6 +117,8 @@ Answer getTimeline(const Call& call) {
   CCTL_TRY(query.all, call.parameters.flag("all"));
   CCTL_TRY(query.since, call.parameters.time("since", now));
   CCTL_TRY(query.until, call.parameters.time("until", now));
+  if (query.since && query.until && *query.until < *query.since)
+    return fail(Code::kUsage, "the range ends before it begins");
   CCTL_TRY(const auto threads, call.takeThreads(query.since ? call.countHosts() : 1));
   std::vector<std::string> warnings;
   std::map<HostName, Entries> journals;
@@ -141,8 +149,7 @@ Answer getTimeline(const Call& call) {
   std::ranges::stable_sort(entries, std::greater<>(), &TimelineEntry::at);
   Page page(call.filter);
   for (const TimelineEntry& entry : entries)
-    if (call.filter.searchFinds({entry.kind, entry.service, entry.host, entry.text}) &&
-        page.wantsNext())
+    if (call.filter.searchFinds({searchedText(entry)}) && page.wantsNext())
       page.add(timelineJson(entry));
   return page.response("entries", {{"warnings", warnings}});
 }

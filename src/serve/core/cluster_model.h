@@ -153,6 +153,8 @@ struct ClusterEvent {
   uint64_t journal_seq = 0;  // its number in the host's journal; 0: the master's own event
   bool is_alert = false;     // the shim raised an alert with this journal entry
   std::vector<std::string> last_lines{};  // before a crash, for its alert; masked and bounded
+  std::string from{};  // of a failover: the host that the instance has left, unless that is `host`
+  bool may_be_known = false;  // this master has never seen the host up, so its outage may be old
 };
 ClusterEvent journalEventOf(const HostName& host, const protocol::Event& event);
 

@@ -23,17 +23,28 @@ bool isSameEvent(const StoredEvent& stored, const ClusterEvent& own, const std::
          apart <= (stored.by == by ? Millis(0) : kSameVerdictWithin);
 }
 
+// Whether an earlier master has reported this outage, and none has reported its end.
+bool continuesOutage(const StoredEvents& stored, const ClusterEvent& own) {
+  if (!own.may_be_known) return false;
+  const auto last = std::find_if(stored.rbegin(), stored.rend(), [&](const StoredEvent& one) {
+    return one.event.host == own.host && one.event.service.empty() && one.event.at < own.at;
+  });
+  return last != stored.rend() && last->event.kind == own.kind;
+}
+
 Result<StoredEvents> decodeOutages(const protocol::RegisterValue& value) {
   StoredEvents events;
   if (value.value.isNull()) return events;
   CCTL_TRY(const Json json, parseJson(value.value.text));
   CCTL_CHECK(refuseNewerFormat(json, kOutagesFormat, "register outages"));
   try {
-    for (const Json& one : json.at("events"))
+    for (const Json& one : json.at("events")) {
       events.push_back(
           {{0, parseTime(one.at("at").get<std::string>()).value_or(WallTime{}), one.at("kind"),
             one.at("host"), one.at("service"), one.at("index"), one.at("text")},
            one.at("by")});
+      events.back().event.from = one.value("from", "");
+    }
   } catch (const std::exception& error) {
     return fail(Code::kCorrupt, "register outages: {}", jsonProblem(error));
   }
@@ -53,6 +64,7 @@ JsonText encodeOutages(const StoredEvents& events) {
                  {"index", event.index},
                  {"text", event.text.substr(0, kLongestOutageText)},
                  {"by", one->by}};
+    if (!event.from.empty()) json["from"] = event.from;
     bytes += dumpJson(json).size();
     if (bytes > kMostOutageBytes) break;
     list.push_back(std::move(json));
@@ -71,7 +83,8 @@ StoredEvents mergeOutages(StoredEvents stored, const std::vector<ClusterEvent>& 
                           const std::string& by) {
   const auto known = std::ssize(stored);
   for (const ClusterEvent& event : own)
-    if (std::none_of(stored.begin(), stored.begin() + known,
+    if (!continuesOutage(stored, event) &&
+        std::none_of(stored.begin(), stored.begin() + known,
                      [&](const StoredEvent& one) { return isSameEvent(one, event, by); }))
       stored.push_back({event, by});
   std::stable_sort(stored.begin(), stored.end(),

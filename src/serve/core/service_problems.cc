@@ -83,6 +83,13 @@ std::string differenceText(const ops::Drift& one) {
   }
 }
 
+// Each restart of a crashing instance resets the age of its state, but not that of its trouble.
+WallTime troubleSince(const InstanceRow& row) {
+  const bool is_between_runs = row.condition == Condition::kBackoff ||
+                               (row.condition == Condition::kStarting && row.status->restarts > 0);
+  return is_between_runs && row.status->crashes ? row.status->crashes->since : row.status->since;
+}
+
 // A generation that fails beside the current one belongs to a rollout, which reports it.
 bool isCurrentAndFailed(const InstanceRow& row) {
   return (row.condition == Condition::kFailed || row.condition == Condition::kBackoff) &&
@@ -241,7 +248,7 @@ class ServiceProblems {
       add(ProblemKind::kInstance, trouble, std::nullopt,
           ops::forMissingInstance(facts(), row.index));
     } else if (!trouble.empty()) {
-      add(ProblemKind::kInstance, trouble, status->since,
+      add(ProblemKind::kInstance, trouble, troubleSince(row),
           status->waits ? std::vector{stepOf(Remedy::kConfirmInstance)} : adviseOnFailure(row));
     } else if (status != nullptr && status->failsRepeatedCheck()) {
       return addLapse(row);
@@ -371,7 +378,7 @@ class ServiceProblems {
     const bool is_planned = isOutagePlanned();
     std::optional<WallTime> since;
     for (const InstanceRow& row : service_.instances)
-      if (row.status != nullptr) since = std::max(since.value_or(WallTime{}), row.status->since);
+      if (row.status != nullptr) since = std::max(since.value_or(WallTime{}), troubleSince(row));
     found_.insert(
         found_.begin(),
         {ProblemKind::kServiceDown, true,

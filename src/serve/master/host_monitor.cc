@@ -1,6 +1,7 @@
 #include "serve/master/host_monitor.h"
 
 #include <algorithm>
+#include <utility>
 
 namespace cctl::serve {
 namespace {
@@ -112,17 +113,22 @@ void HostMonitor::apply(const HostVerdict& verdict) {
   if (verdict.state == HostState::kSuspect) return;
   const bool is_up = verdict.state == HostState::kUp;
   std::unique_lock lock(mutex_);
-  const bool was_reported = reported_.erase(verdict.host) != 0;
-  if (!is_up) reported_.insert(verdict.host);
+  const auto [last, is_first] = last_verdicts_.try_emplace(verdict.host, HostState::kUp);
+  const HostState before = std::exchange(last->second, verdict.state);
   lock.unlock();
   settleMarkSoon(verdict.host);
   if (is_up) {
-    if (was_reported) context_.announce("host-up", verdict.host, {}, "up again");
+    if (before != HostState::kUp) context_.announce("host-up", verdict.host, {}, "up again");
     return;
   }
   const std::string text = fmt::format("{}: {}", hostStateName(verdict.state), verdict.reason);
-  context_.announce(verdict.state == HostState::kDown ? "host-down" : "host-unreachable",
-                    verdict.host, {}, text);
+  // The detector repeats its verdict after it has timed all hosts again.
+  if (before != verdict.state)
+    context_.announce({.kind = verdict.state == HostState::kDown ? "host-down" : "host-unreachable",
+                       .host = verdict.host.str(),
+                       .service = "",
+                       .text = text,
+                       .may_be_known = is_first});
   context_.sessions.drop(verdict.host, text);
 }
 

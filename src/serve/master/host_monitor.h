@@ -64,8 +64,8 @@ class HostMonitor {
   std::vector<HostName> hosts_;
   std::map<HostName, SshAddress> addresses_;
   std::set<HostName> marked_;
-  std::set<HostName> newly_settled_;  // whose services are yet to be visited
-  std::set<HostName> reported_;       // announced as down or unreachable
+  std::set<HostName> newly_settled_;             // whose services are yet to be visited
+  std::map<HostName, HostState> last_verdicts_;  // other than kSuspect
   ops::FailoverSwitch switch_;
   std::set<HostName> drained_;
   bool may_move_ = false;

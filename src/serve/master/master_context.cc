@@ -14,10 +14,7 @@ ops::Identity masterIdentity(const Term* term) {
 void MasterContext::announce(std::string kind, const HostName& host,
                              const std::optional<InstanceId>& instance, const std::string& text,
                              bool is_alert) const {
-  const std::string subject = instance ? instance->text() : host.str();
-  log(subject.empty() ? text : subject + ": " + text);
   ClusterEvent event;
-  event.at = runtime.clock->wall();
   event.kind = std::move(kind);
   event.host = host.str();
   if (instance) {
@@ -26,6 +23,15 @@ void MasterContext::announce(std::string kind, const HostName& host,
   }
   event.text = text;
   event.is_alert = is_alert;
+  announce(std::move(event));
+}
+
+void MasterContext::announce(ClusterEvent event) const {
+  const std::string subject = event.service.empty()
+                                  ? event.host
+                                  : InstanceId{ServiceName(event.service), event.index}.text();
+  log(subject.empty() ? event.text : subject + ": " + event.text);
+  event.at = runtime.clock->wall();
   model.addEvent(std::move(event));
 }
 

@@ -31,6 +31,7 @@ struct MasterContext {
   // `kind`.
   void announce(std::string kind, const HostName& host, const std::optional<InstanceId>& instance,
                 const std::string& text, bool is_alert = false) const;
+  void announce(ClusterEvent event) const;  // sets its time
 };
 
 // In locks and in the history. `term` is null unless it leads.

@@ -417,11 +417,15 @@ void Repairs::report(const InstanceId& first, const Result<ops::Reconciled>& don
           /*is_alert=*/true);
     else
       context_.announce(
-          "failover", move.to, move.id,
-          outcome.unanswered.contains(move.id)
-              ? fmt::format("failed over to {}, because it answered no witness on {}", move.to,
-                            move.from)
-              : fmt::format("failed over to {}, because {} is down", move.to, move.from));
+          {.kind = "failover",
+           .host = move.to.str(),
+           .service = move.id.service.str(),
+           .index = move.id.index,
+           .text = outcome.unanswered.contains(move.id)
+                       ? fmt::format("failed over to {}, because it answered no witness on {}",
+                                     move.to, move.from)
+                       : fmt::format("failed over to {}, because {} is down", move.to, move.from),
+           .from = move.from.str()});
   for (const ops::InstanceFailure& failure : outcome.failures) {
     complain(failure.host, failure.id, fmt::format("on {}: {}", failure.host, failure.problem));
     // An untried host is worth a try at once.

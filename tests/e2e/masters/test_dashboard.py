@@ -163,6 +163,69 @@ class IncidentPageTest(BrowserTest):
 
 
 @needs_node
+class OutagePageTest(BrowserTest):
+    PROGRAM = """#!/usr/bin/python3 -S
+import os, signal, socket, sys
+if os.path.exists("/etc/broken-" + os.environ["CLUSTERCTL_VERSION"]):
+    sys.exit("broken")
+print("up on", socket.gethostname(), flush=True)
+notify = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
+notify.sendto(b"READY=1", os.environ["NOTIFY_SOCKET"].replace("@", "\\0", 1))
+signal.pause()
+"""
+
+    def setUp(self):
+        c = self.c
+        c.append("cluster.yaml", "registry: {hosts: [host1]}\ngroups: {pool: [host1, host2, host3]}\n")
+        c.manifest("api", INCIDENT_MANIFEST.format(service="api", keys="place: {group: pool, count: 3}\n"
+                                                                       "ports: {main: auto}"))
+        for version in "123":
+            c.release("api", version, {"bin/program": f"{self.PROGRAM}# {version}\n"})
+        c.run("deploy", "api", "1")
+        self.deploy_token = c.run("token", "add", "pipeline", "--role", "deploy", "--service", "api").stdout.strip()
+        self.master = self.enterContext(Master(c))
+        self.master.await_leader()
+
+    def follow(self, *steps):
+        done = run_script("outage.js", {
+            "url": self.master.url, "token": self.master.token(), "deployToken": self.deploy_token, "steps": steps,
+            "cli": {"command": self.c.command(), "environment": self.c.environment()}})
+        self.assertEqual(done.returncode, 0, f"{done.stdout}\n--- master\n{self.master.log()}")
+
+    def lose_host3(self):
+        self.c.bed.kill(3)
+        wait_for(lambda: self.master.get("hosts/host3")["state"] == "down", what="the loss of host3")
+
+
+class HealthyPageTest(OutagePageTest):
+    def test_every_action_agrees_with_status(self):
+        self.follow("deploy", "roll back", "restart", "stop", "start", "drain an instance", "drain host3",
+                    "undrain host3, and move instances back", "scale", "migrate",
+                    "refuse a confirmation after a colleague's deploy")
+
+
+class HostDownPageTest(OutagePageTest):
+    def test_every_action_agrees_with_status(self):
+        self.lose_host3()
+        self.follow("say that a log lacks a host", "deploy", "roll back", "restart", "stop", "start",
+                    "drain an instance", "scale", "migrate", "drain host3")
+
+
+class NothingServesPageTest(OutagePageTest):
+    def test_a_rollback_ends_the_outage_although_a_host_is_down(self):
+        self.c.run("deploy", "api", "2")
+        for host in 1, 2:
+            self.c.bed.exec(host, "touch", "/etc/broken-2")
+        self.c.run("signal", "KILL", "api/0", "api/1", "api/2")
+        self.lose_host3()
+        wait_for(lambda: self.master.get("services/api")["serving"] == 0, what="the outage")
+        with self.master.stream("logs?service=api&follow=true&lines=0") as log:
+            self.follow("roll back")
+            self.c.bed.boot(3)
+            next(event for event in log if "up on host3" in str(event))
+
+
+@needs_node
 class OnCallTest(BrowserTest):
     """With SCREENSHOTS=DIRECTORY, it saves the images of docs/dashboard.md and others there."""
 

@@ -120,6 +120,7 @@ class FakeRunner final : public serve::CommandRunner {
   Json errorJson(const Error& error) const override {
     return {{"error", error.message}, {"exit", 130}};
   }
+  serve::CommandVerdict verdictOf(int exit, const Json&) const override { return {exit == 0}; }
   Json instanceJson(const protocol::InstanceStatus& status, const HostName& host,
                     const std::string&, const serve::ServiceView*) const override {
     return {{"instance", fmt::format("{}/{}", status.service, status.index)}, {"host", host.str()}};

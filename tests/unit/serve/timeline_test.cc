@@ -33,6 +33,21 @@ TEST_CASE("timeline: a drain shows without the options for input and output") {
   CHECK(timelineEntryOf(entry).text.starts_with("drain host2 --stop by "));
 }
 
+TEST_CASE("timeline: a search finds the instance and the title of a row") {
+  const std::string text = searchedText(timelineEntryOf(eventAt(10, "crash-loop", 1)));
+  CHECK(text.find("web/1 on host1") != std::string::npos);
+  CHECK(text.find("crash loop") != std::string::npos);
+}
+
+TEST_CASE("outages: a restarted master does not list an open outage again") {
+  ClusterEvent again = eventAt(500, "host-down");
+  again.may_be_known = true;
+  const StoredEvents open = mergeOutages({}, {eventAt(10, "host-down")}, "master1");
+  CHECK(mergeOutages(open, {again}, "master1").size() == 1);
+  const StoredEvents ended = mergeOutages(open, {eventAt(100, "host-up")}, "master1");
+  CHECK(mergeOutages(ended, {again}, "master1").size() == 3);
+}
+
 TEST_CASE("outages: what two masters saw is stored once, and what one saw twice is kept") {
   StoredEvents stored =
       mergeOutages({}, {eventAt(10, "host-down"), eventAt(20, "host-down")}, "master1");

@@ -1,13 +1,13 @@
 // The changes that the page can request.
 import { pathOf } from "../api/client";
-import type { HistoryEntry, Matchers, NextStep, Silence } from "../api/types";
+import type { HistoryEntry, Matchers, NextStep, Service, Silence } from "../api/types";
 import { matchersText } from "../lib/silence";
 import { Store } from "../lib/store";
 
 export type Options = Record<string, string | number | boolean | undefined>;
 
+/** An operand. The master lists the controls of the options. */
 export type Field =
-  | { type: "flag"; key: string; label: string }
   | { type: "version"; key: "version"; service: string; onlyGood: boolean }
   | { type: "host"; key: "to" }
   | { type: "count"; key: "count" }
@@ -34,19 +34,19 @@ export function titleOf({ verb, target, title }: Action): string {
   return title ?? `${verb} ${target}`;
 }
 
+export interface Proposal {
+  action: Action;
+  /** Why the user is asked again. */
+  notice?: string;
+}
+
 export type Dialog =
-  | { action: Action }
-  | { operation: string; title: string }
+  | Proposal
+  | { operation: string; title: string; origin?: Action }
   | { change: HistoryEntry; title: string };
 export const dialog = new Store<Dialog | null>(null);
 
-const SKIP_UNREACHABLE: Field = { type: "flag", key: "skip_unreachable", label: "Skip unreachable hosts" };
-const ALLOW_DEGRADED: Field = { type: "flag", key: "allow_degraded", label: "Accept that too few instances serve" };
-
-/** Every action except a start may stop an instance that its service cannot spare. */
-function fieldsOf(action: string): Field[] {
-  return action === "start" ? [SKIP_UNREACHABLE] : [ALLOW_DEGRADED, SKIP_UNREACHABLE];
-}
+const STOP_EFFECT = "A stopped instance stays stopped across reboots and deploys, until you start it.";
 
 function serviceAction(verb: string, name: string, service: string, index?: number): Action {
   return {
@@ -54,7 +54,7 @@ function serviceAction(verb: string, name: string, service: string, index?: numb
     target: index === undefined ? service : `${service}/${index}`,
     path: pathOf("services", service, name),
     options: { index },
-    fields: fieldsOf(name),
+    fields: [],
   };
 }
 
@@ -67,24 +67,25 @@ export function restart(service: string, index?: number): Action {
 }
 
 export function stop(service: string, index?: number): Action {
-  const effect = "A stopped instance stays stopped across reboots and deploys, until you start it.";
-  return { ...serviceAction("Stop", "stop", service, index), effect, dangerous: true };
+  return { ...serviceAction("Stop", "stop", service, index), effect: STOP_EFFECT, dangerous: true };
 }
 
 export function deploy(service: string, version?: string): Action {
   return {
     ...serviceAction("Deploy", "deploy", service),
     options: { version },
-    fields: [
-      { type: "version", key: "version", service, onlyGood: false },
-      { type: "flag", key: "force", label: "Also replace instances that are up to date" },
-      ...fieldsOf("deploy"),
-    ],
+    fields: [{ type: "version", key: "version", service, onlyGood: false }],
   };
 }
 
+/** A service with `release: none` has no version to choose. */
+export function deployOf({ service, application, has_versions: hasVersions }: Service): Action {
+  const action = deploy(application ?? service);
+  return hasVersions ? action : { ...action, fields: [] };
+}
+
 export function rollBack(service: string): Action {
-  const fields: Field[] = [{ type: "version", key: "version", service, onlyGood: true }, ...fieldsOf("rollback")];
+  const fields: Field[] = [{ type: "version", key: "version", service, onlyGood: true }];
   return { ...serviceAction("Roll back", "rollback", service), fields };
 }
 
@@ -101,7 +102,7 @@ export function scale(service: string, count: number): Action {
   return {
     ...serviceAction("Scale", "scale", service),
     options: { count },
-    fields: [{ type: "count", key: "count" }, ...fieldsOf("scale")],
+    fields: [{ type: "count", key: "count" }],
     effect: "The count lasts through deploys and rollbacks, until you reset it or apply another count in the manifest.",
   };
 }
@@ -124,13 +125,13 @@ export function drainInstance(service: string, index: number): Action {
 
 export function undrainInstance(service: string, index: number): Action {
   const effect = "The instance gets traffic again once it is ready.";
-  return { ...serviceAction("Undrain", "undrain", service, index), fields: [], effect };
+  return { ...serviceAction("Undrain", "undrain", service, index), effect };
 }
 
 export function migrate(service: string, index: number): Action {
   return {
     ...serviceAction("Migrate", "migrate", service, index),
-    fields: [{ type: "host", key: "to" }, ...fieldsOf("migrate")],
+    fields: [{ type: "host", key: "to" }],
     effect: "The instance's data directory moves with it only if the service is stateful.",
   };
 }
@@ -141,11 +142,7 @@ export function drain(host: string): Action {
     target: host,
     path: pathOf("hosts", host, "drain"),
     options: {},
-    fields: [
-      { type: "flag", key: "stop", label: "Stop instances that cannot move" },
-      { type: "flag", key: "leave", label: "Keep running instances that cannot move" },
-      ...fieldsOf("drain"),
-    ],
+    fields: [],
     effect: "The host gets no new instances until you undrain it.",
     dangerous: true,
   };
@@ -157,12 +154,14 @@ export function undrain(host: string): Action {
     target: host,
     path: pathOf("hosts", host, "undrain"),
     options: {},
-    fields: [
-      { type: "flag", key: "back", label: "Move instances back until services are evenly spread" },
-      ALLOW_DEGRADED,
-    ],
+    fields: [],
     effect: "The host accepts new instances again.",
   };
+}
+
+export function moveBack(host: string): Action {
+  const title = `Move instances back to ${host}`;
+  return { ...undrain(host), verb: "Move back", title, options: { back: true }, effect: undefined };
 }
 
 export function pauseFailover(): Action {
@@ -206,10 +205,11 @@ export function actionOfStep({ label, parameters }: NextStep, path: string): Act
   const target = parameters.index ? `${service}/${parameters.index}` : service;
   const options = Object.fromEntries(
     Object.entries(parameters).map(([key, value]) => [key, value === "true" && key !== "version" ? true : value]));
-  const action: Action = { verb: label, target, path, options, fields: name === "undrain" ? [] : fieldsOf(name) };
+  const action: Action = { verb: label, target, path, options, fields: [] };
+  if (name === "stop") return { ...action, title: `Stop ${target}`, effect: STOP_EFFECT, dangerous: true };
   if (label === "Finish") return { ...action, title: `Finish the ${name === "migrate" ? "move" : name} of ${target}` };
   if (name !== "migrate") return action;
-  const move: Action = { ...action, title: label, fields: [{ type: "host", key: "to" }, ...fieldsOf("migrate")] };
+  const move: Action = { ...action, title: label, fields: [{ type: "host", key: "to" }] };
   if (!options.without_data) return move;
   const host = parameters.from ?? "its host";
   const warning = `The data of ${service} stays on ${host}. The moved instance starts empty, or with an outdated ` +

@@ -6,9 +6,9 @@ import type { Resource } from "../api/resource";
 import type { Operation } from "../api/types";
 import { Checkbox } from "../components/controls";
 import { Callout } from "../components/layout";
-import { wentThrough } from "../lib/exits";
-import { type Action, dialog, type Options, titleOf } from "./action";
+import { dialog, type Options, type Proposal, titleOf } from "./action";
 import { isRequired, OptionField } from "./fields";
+import { OptionControls, useControls } from "./option_controls";
 import { downtimeOf, Plan } from "./plan";
 
 async function dryRun(path: string, options: Options, signal: AbortSignal): Promise<Operation> {
@@ -34,11 +34,14 @@ function useDryRun(path: string, options: Options, complete: boolean): Resource<
   return outcome.options === options ? outcome : {};
 }
 
-export function Confirmation({ action, onClose }: { action: Action; onClose: () => void }) {
+export function Confirmation({ action, notice, onClose }: Proposal & { onClose: () => void }) {
   const [options, setOptions] = useState(action.options);
   // The reason is no option, because each keystroke would repeat the dry run.
   const [reason, setReason] = useState("");
-  const [consents, setConsents] = useState(!action.loss);
+  const [consents, setConsents] = useState(false);
+  const controls = useControls(action);
+  const lossy = controls.find((control) => control.loss && options[control.key]);
+  const loss = action.loss ?? (lossy && { warning: lossy.loss, consent: "Accept this loss" });
   const [submission, setSubmission] = useState<{ pending?: boolean; error?: string }>({});
   const complete = action.fields.every((field) => !isRequired(field) || options[field.key]);
   const { data: planned, error } = useDryRun(action.path, options, complete);
@@ -46,29 +49,33 @@ export function Confirmation({ action, onClose }: { action: Action; onClose: () 
   const idempotencyKey = useMemo(() => crypto.getRandomValues(new Uint32Array(4)).join("-"), [options, reason]);
   const title = titleOf(action);
   const harmful = Boolean(action.dangerous) || downtimeOf(planned?.result ?? {}).length > 0;
+  const mayConfirm = planned?.went_through && (consents || !loss) && !submission.pending;
+  const change = (changed: Options) => setOptions((previous) => ({ ...previous, ...changed }));
 
   async function confirm() {
     setSubmission({ pending: true });
     try {
-      // A rollback undoes the change that its dry run has shown, even if a colleague has been quicker.
-      const change = planned?.result?.change ?? undefined;
-      const body = { ...options, change, reason: reason || undefined, idempotency_key: idempotencyKey };
+      const body = { ...options, basis: planned?.basis, reason: reason || undefined, idempotency_key: idempotencyKey };
       const { id } = await post<Operation>(action.path, body);
-      dialog.set({ operation: id, title });
+      dialog.set({ operation: id, title, origin: { ...action, options } });
     } catch (failure) {
       setSubmission({ error: messageOf(failure) });
     }
   }
 
   return (
-    <>
+    <form class="dialog-form" onSubmit={(event) => {
+      event.preventDefault();
+      if (mayConfirm) void confirm();
+    }}>
       <div class="dialog-body">
-        {action.fields.length > 0 && (
+        {notice && <div role="alert"><Callout tone="warn">{notice}</Callout></div>}
+        {action.fields.length + controls.length > 0 && (
           <div class="fields">
             {action.fields.map((field) => (
-              <OptionField key={field.key} field={field} options={options}
-                onChange={(changed) => setOptions((previous) => ({ ...previous, ...changed }))} />
+              <OptionField key={field.key} field={field} options={options} onChange={change} />
             ))}
+            <OptionControls controls={controls} options={options} advised={planned?.waivers ?? []} onChange={change} />
             {action.asksReason && (
               <label class="field">
                 Reason
@@ -79,25 +86,25 @@ export function Confirmation({ action, onClose }: { action: Action; onClose: () 
         )}
         <h3>Dry run</h3>
         <div class="plan" aria-live="polite">
-          {planned && <Plan action={action} dryRun={planned} />}
+          {planned && <Plan action={action} dryRun={planned} controls={controls} />}
           {error && <Callout tone="bad">{error}</Callout>}
+          {(error ?? (planned && !planned.went_through)) && (
+            <p><button type="button" class="small" onClick={() => change({})}>Try again</button></p>
+          )}
           {complete && !planned && !error && <p class="muted">Planning…</p>}
           {submission.error && <Callout tone="bad">{submission.error}</Callout>}
         </div>
-        {action.loss && (
+        {loss && (
           <Callout tone="bad">
-            <p><strong>This loses data.</strong> {action.loss.warning}</p>
-            <Checkbox checked={consents} onChange={setConsents}>{action.loss.consent}</Checkbox>
+            <p><strong>This loses data.</strong> {loss.warning}</p>
+            <Checkbox checked={consents} onChange={setConsents}>{loss.consent}</Checkbox>
           </Callout>
         )}
       </div>
       <div class="dialog-footer">
-        <button onClick={onClose}>Cancel</button>
-        <button class={harmful ? "danger" : "primary"} onClick={() => void confirm()}
-          disabled={!planned || !wentThrough(planned) || !consents || submission.pending}>
-          {title}
-        </button>
+        <button type="button" onClick={onClose}>Cancel</button>
+        <button class={harmful || loss ? "danger" : "primary"} disabled={!mayConfirm}>{title}</button>
       </div>
-    </>
+    </form>
   );
 }

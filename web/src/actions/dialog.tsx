@@ -7,8 +7,10 @@ import { Confirmation } from "./confirm";
 import { OperationProgress } from "./progress";
 
 function Content({ content, onClose }: { content: Dialog; onClose: () => void }) {
-  if ("action" in content) return <Confirmation action={content.action} onClose={onClose} />;
-  if ("operation" in content) return <OperationProgress id={content.operation} onClose={onClose} />;
+  if ("action" in content) return <Confirmation {...content} onClose={onClose} />;
+  if ("operation" in content) {
+    return <OperationProgress id={content.operation} origin={content.origin} onClose={onClose} />;
+  }
   return (
     <>
       <div class="dialog-body"><ChangeOutput change={content.change} onLeave={onClose} /></div>

@@ -1,10 +1,9 @@
-// The options of an action.
+// The operands of an action.
 import { useEffect } from "preact/hooks";
 
 import { useReleases } from "../api/releases";
 import { useResource } from "../api/resource";
 import type { Host, Page } from "../api/types";
-import { Checkbox } from "../components/controls";
 import { Callout } from "../components/layout";
 import { statusLabel } from "../components/status";
 import type { Field, Options } from "./action";
@@ -89,11 +88,9 @@ interface FieldProps {
 }
 
 export function OptionField({ field, options, onChange }: FieldProps) {
-  const set = (value: string | boolean) => onChange({ [field.key]: value || undefined });
+  const set = (value: string) => onChange({ [field.key]: value || undefined });
   const value = options[field.key];
   switch (field.type) {
-    case "flag":
-      return <Checkbox checked={value === true} onChange={set}>{field.label}</Checkbox>;
     case "version":
       return <VersionField {...field} value={String(value ?? "")} onChange={set} />;
     case "duration":

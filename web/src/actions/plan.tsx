@@ -1,18 +1,22 @@
 // The result of a dry run, in words.
-import type { Operation, OperationResult } from "../api/types";
+import type { Control, Operation, OperationResult } from "../api/types";
 import { Callout } from "../components/layout";
-import { wentThrough } from "../lib/exits";
-import { plural, progressText } from "../lib/format";
+import { failuresOf } from "../lib/exits";
+import { label, plural, progressText } from "../lib/format";
 import type { Action } from "./action";
 
 const MAX_STEPS = 200;
 const ON_CHANGE: Partial<Record<string, string>> = { reload: "is reloaded", restart: "is restarted" };
 
 function stepsOf(verb: string, result: OperationResult): string[] {
-  const moves = result.services?.flatMap((service) => service.moves) ?? [];
+  const moves = result.back === false ? [] : result.services?.flatMap((service) => service.moves) ?? [];
+  const atVersion = (instance: string) => {
+    const version = result.versions?.[instance.slice(0, instance.indexOf("/"))];
+    return version ? `, at version ${version}` : "";
+  };
   return [
     ...(result.changes ?? []),
-    ...(result.selected ?? []).map(({ instance, host }) => `${verb} ${instance} on ${host}`),
+    ...(result.selected ?? []).map(({ instance, host }) => `${verb} ${instance} on ${host}${atVersion(instance)}`),
     ...(result.added ?? []).map(({ instance, host }) => `Add ${instance} on ${host}`),
     ...(result.removed ?? []).map(({ instance, host }) => `Remove ${instance} on ${host}`),
     ...(result.started ?? []).map((instance) => `Start ${instance}`),
@@ -30,24 +34,39 @@ function notesOf(result: OperationResult): string[] {
   return [...new Set([
     ...dependants.map(({ service, on_change }) =>
       `The dependent service ${service} ${ON_CHANGE[on_change] ?? "gets new config files"}.`),
+    ...(result.back === false && result.services?.length ? ["Moved instances stay where they are."] : []),
     ...(result.stuck ?? []).map(({ why }) => why),
     ...(result.held ?? []).map((instance) => `${instance} was stopped by an operator and stays stopped.`),
     ...(result.skipped_hosts ?? []).map((host) => `${host} is unreachable and is skipped.`),
   ])];
 }
 
-export function Plan({ action, dryRun }: { action: Action; dryRun: Operation }) {
+export function Plan({ action, dryRun, controls }: { action: Action; dryRun: Operation; controls: Control[] }) {
   const result = dryRun.result ?? {};
-  const steps = stepsOf(action.verb, result);
+  const steps = stepsOf(label(dryRun.action), result);
   const warnings = dryRun.progress?.filter(({ kind }) => kind === "warning") ?? [];
-  const succeeded = wentThrough(dryRun);
+  const succeeded = dryRun.went_through;
+  const waivers = controls.filter(({ key }) => dryRun.waivers?.includes(key));
   const stops = action.path.endsWith("/stop");
   // The previous version of an unfinished rollout is the one to which it returns.
-  const origin = action.options.interrupt ? "Back to" : `${result.previous_version || "Not deployed"} →`;
+  const isSame = result.previous_version === result.version;
+  const goesBack = Boolean(action.options.interrupt) || (isSame && dryRun.action === "rollback");
+  const origin = goesBack ? "Back to" : isSame ? "Stays at" : `${result.previous_version || "Not deployed"} →`;
   const notes = [...notesOf(result), ...(succeeded && action.effect ? [action.effect] : [])];
   return (
     <>
-      {!succeeded && <Callout tone="bad"><strong>The dry run failed.</strong><p>{dryRun.error}</p></Callout>}
+      {!succeeded && (
+        <Callout tone="bad">
+          <strong>The dry run failed.</strong>
+          <p>{dryRun.error}</p>
+          {waivers.length > 0 && (
+            <p><strong>These options let it go ahead:</strong> {waivers.map((one) => one.label).join("; ")}</p>
+          )}
+        </Callout>
+      )}
+      {succeeded && failuresOf(result).map(({ instance, host, problem }) => (
+        <Callout key={`${instance} ${host}`} tone="warn">{instance} on {host}: {problem}</Callout>
+      ))}
       {warnings.map((warning) => <Callout key={warning.number} tone="warn">{progressText(warning)}</Callout>)}
       {downtimeOf(result).map(({ service, needed_by: neededBy }) => (
         <Callout key={service} tone="warn">

@@ -6,34 +6,54 @@ import { useResource } from "../api/resource";
 import type { Operation, Page, Progress } from "../api/types";
 import { Failures } from "../components/failures";
 import { Callout, Loaded } from "../components/layout";
-import { failuresOf, wentThrough } from "../lib/exits";
-import { label, progressText, timeOfDay } from "../lib/format";
-import { dialog } from "./action";
+import { now } from "../lib/clock";
+import { failuresOf } from "../lib/exits";
+import { duration, label, progressText, timeOfDay } from "../lib/format";
+import { useStore } from "../lib/store";
+import { type Action, dialog } from "./action";
 import { useMayOperate } from "./button";
 
-// See docs/exit-codes.md.
-const EXIT_CODES: Partial<Record<number, string>> = {
-  2: "A host or an instance failed",
-  3: "The change failed and was rolled back",
-  4: "Hosts were unreachable",
-  5: "The change is partly done",
-  6: "Another operation holds the lock",
-  8: "The registry has no quorum",
-  77: "Refused by policy",
-  130: "Interrupted",
-};
+const REFRESH_MS = 5000; // the stream announces only the operations of this master
+const OVERDUE_MS = 15_000; // a master renews the record of its operation every 5 s
+const LOST_CODES = ["unknown-outcome", "not-found"];
 
 function Outcome({ operation }: { operation: Operation }) {
-  const { state, exit, error } = operation;
+  const { state, exit, error, reported, interrupted_by: interruptedBy, summary = "Failed" } = operation;
+  const silence = useStore(now) - Date.parse(reported ?? "");
+  const interrupted = interruptedBy && <p>The token {interruptedBy} has interrupted it.</p>;
+  if (state === "running" && silence > OVERDUE_MS) {
+    return <Callout tone="warn"><strong>Unknown.</strong> Its master has been silent for {duration(silence)}.</Callout>;
+  }
   if (state === "running") {
-    return <Callout tone="busy"><strong>Running.</strong> It continues if you close this dialog.</Callout>;
+    return <Callout tone="busy"><strong>Running.</strong> It continues if you close this dialog.{interrupted}</Callout>;
   }
   if (state === "succeeded") return <Callout tone="good"><strong>Done.</strong></Callout>;
-  if (wentThrough(operation)) {
-    return <Callout tone="warn"><strong>Done.</strong> Unreachable hosts were skipped (exit {exit}).</Callout>;
-  }
-  const meaning = EXIT_CODES[exit ?? 1] ?? "Failed";
-  return <Callout tone="bad"><strong>{meaning} (exit {exit}).</strong><p>{error}</p></Callout>;
+  if (operation.went_through) return <Callout tone="warn"><strong>{summary} (exit {exit}).</strong></Callout>;
+  return <Callout tone="bad"><strong>{summary} (exit {exit}).</strong>{interrupted}<p>{error}</p></Callout>;
+}
+
+function Lost() {
+  return (
+    <Callout tone="bad">
+      <strong>The operation was lost.</strong> Its master has stopped, so its outcome is unknown. The service's page
+      shows the state now, and how to finish or undo an incomplete change.
+    </Callout>
+  );
+}
+
+function InterruptButton({ operation, onError }: { operation: Operation; onError: (message: string) => void }) {
+  const [asks, setAsks] = useState(false);
+  if (!asks) return <button onClick={() => setAsks(true)}>Interrupt</button>;
+  const interrupt = () => {
+    setAsks(false);
+    post(pathOf("operations", operation.id, "cancel"), {}).catch((error: unknown) => onError(messageOf(error)));
+  };
+  return (
+    <>
+      <button onClick={() => setAsks(false)}>Let it run</button>
+      <button class="danger" onClick={interrupt}>Interrupt the operation of {operation.by}</button>
+    </>
+  );
 }
 
 function ProgressLines({ lines }: { lines: Progress[] }) {
@@ -54,25 +74,30 @@ function ProgressLines({ lines }: { lines: Progress[] }) {
   );
 }
 
-export function OperationProgress({ id, onClose }: { id: string; onClose: () => void }) {
-  const path = pathOf("operations", id);
-  const operation = useResource<Operation>(path, {
+/** `origin` is the action that this user has confirmed, with its options. */
+export function OperationProgress({ id, origin, onClose }: { id: string; origin?: Action; onClose: () => void }) {
+  const operation = useResource<Operation>(pathOf("operations", id), {
     on: (notice) => notice.type === "operation" && notice.data.id === id,
+    everyMs: REFRESH_MS,
   });
+  const { data: latest, code = "" } = operation;
+  const hasEnded = latest !== undefined && latest.state !== "running";
+  const isLost = !hasEnded && LOST_CODES.includes(code);
+  useLayoutEffect(() => {
+    const notice = "Nothing was changed, because somebody has made a change since your dry run. This is a new one.";
+    if (origin && latest?.stale) dialog.set({ action: origin, notice });
+  }, [latest?.stale]);
   const [interruptError, setInterruptError] = useState("");
   const mayOperate = useMayOperate();
   const closeButton = useRef<HTMLButtonElement>(null);
   useLayoutEffect(() => closeButton.current?.focus(), []);
-  const interrupt = () => {
-    post(`${path}/cancel`, {}).catch((error: unknown) => setInterruptError(messageOf(error)));
-  };
   return (
     <>
       <div class="dialog-body">
-        <Loaded from={operation}>
+        <Loaded from={latest && (isLost || hasEnded) ? { data: latest } : operation}>
           {(data) => (
             <>
-              <div role="status"><Outcome operation={data} /></div>
+              <div role="status">{isLost ? <Lost /> : <Outcome operation={data} />}</div>
               <Failures failures={failuresOf(data.result ?? {})} cause={data.error} />
               <code class="muted">{data.command}</code>
               {data.progress?.length ? <ProgressLines lines={data.progress} /> : null}
@@ -82,7 +107,12 @@ export function OperationProgress({ id, onClose }: { id: string; onClose: () => 
         {interruptError && <Callout tone="bad">{interruptError}</Callout>}
       </div>
       <div class="dialog-footer">
-        {mayOperate && operation.data?.state === "running" && <button onClick={interrupt}>Interrupt</button>}
+        {mayOperate && latest && !hasEnded && !isLost && (
+          <InterruptButton operation={latest} onError={setInterruptError} />
+        )}
+        {origin && Boolean(latest?.waivers?.length) && (
+          <button onClick={() => dialog.set({ action: origin })}>Change the options</button>
+        )}
         <button ref={closeButton} class="primary" onClick={onClose}>Close</button>
       </div>
     </>

@@ -14,7 +14,8 @@ export const login = new Store<Login>({ state: "checking" });
 let token = "";
 
 export class ApiError extends Error {
-  constructor(message: string, readonly status: number) {
+  /** `code` is the kind of the error, such as "not-found". */
+  constructor(message: string, readonly status: number, readonly code?: string) {
     super(message);
   }
 }
@@ -38,8 +39,9 @@ export function pathOf(...segments: string[]): string {
 
 async function errorOf(response: Response): Promise<ApiError> {
   // A proxy's error page is not JSON.
-  const body = (await response.json().catch(() => ({}))) as { error?: string };
-  return new ApiError(body.error ?? `The master answered with HTTP status ${response.status}.`, response.status);
+  const body = (await response.json().catch(() => ({}))) as { error?: string; code?: string };
+  const message = body.error ?? `The master answered with HTTP status ${response.status}.`;
+  return new ApiError(message, response.status, body.code);
 }
 
 async function send(path: string, bearer: string, init: RequestInit): Promise<Response> {
@@ -61,12 +63,19 @@ function forgetToken(reason: string): void {
   login.set({ state: "out", reason });
 }
 
+/** Only the token of a login link is in the local storage. */
+function whyEnded(bearer: string): string {
+  return localStorage.getItem(TOKEN_KEY) === bearer
+    ? "The login has ended. It lasts 12 hours, or until its master stops. A restarted master prints a new link."
+    : "The token has expired or was revoked.";
+}
+
 export async function request(path: string, init: RequestInit): Promise<Response> {
   const bearer = token;
   try {
     return await send(path, bearer, init);
   } catch (error) {
-    if (isUnauthorized(error) && bearer === token) forgetToken("The token has expired or was revoked.");
+    if (isUnauthorized(error) && bearer === token) forgetToken(whyEnded(bearer));
     throw error;
   }
 }
@@ -82,12 +91,18 @@ export async function post<T>(path: string, body: object, signal?: AbortSignal):
 async function openSession(bearer: string, method: string, storage?: Storage): Promise<void> {
   try {
     const session = (await (await send("session", bearer, { method })).json()) as Session & { token?: string };
+    if (session.role === "deploy") {
+      const reason = `The token ${session.name} has the role deploy, which is limited to its services. ` +
+        "The dashboard needs the role read or operate.";
+      login.set({ state: "out", reason });
+      return;
+    }
     token = session.token ?? bearer;
     if (storage) sessionStorage.removeItem(TOKEN_KEY);
     storage?.setItem(TOKEN_KEY, token);
     login.set({ state: "in", session });
   } catch (error) {
-    if (isUnauthorized(error) && !storage) forgetToken("The token has expired or was revoked.");
+    if (isUnauthorized(error) && !storage) forgetToken(whyEnded(bearer));
     else login.set({ state: "out", reason: messageOf(error) });
   }
 }

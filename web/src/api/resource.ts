@@ -1,7 +1,7 @@
 // Keeps the answer to a GET request current.
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
 
-import { get, messageOf } from "./client";
+import { ApiError, get, messageOf } from "./client";
 import { type Notice, notices } from "./live";
 
 const RETRY_MS = 5000;
@@ -12,6 +12,8 @@ export interface Resource<T> {
   /** The last good answer. It is stale if `error` is set. */
   data?: T;
   error?: string;
+  /** The kind of the error, if the master has named one. */
+  code?: string;
 }
 
 /** Runs requests one at a time. A browser has six connections, which the rows of a table must not use up. */
@@ -95,7 +97,8 @@ export function useResource<T>(path: string | null, refresh: Refresh = {}): Reso
         setResource({ data: await (latest.current.queue?.run(request) ?? request()) });
         return latest.current.everyMs;
       } catch (error) {
-        if (!abort.signal.aborted) setResource(({ data }) => ({ data, error: messageOf(error) }));
+        const code = error instanceof ApiError ? error.code : undefined;
+        if (!abort.signal.aborted) setResource(({ data }) => ({ data, error: messageOf(error), code }));
         return RETRY_MS;
       }
     }, latest.current.spacingMs ?? 250);

@@ -10,7 +10,7 @@ export type Page<Key extends string, Item> = { total: number; offset: number } &
 
 export interface Session {
   name: string;
-  role: "read" | "operate";
+  role: "read" | "operate" | "deploy";
   cluster: string;
 }
 
@@ -151,6 +151,7 @@ export interface Instance {
   restarts: number;
   note: string;
   status_text?: string;
+  failing_check?: { answer: string } | null;
   role?: "primary" | "standby";
   last_exit?: Exit | null;
   backup?: { last?: { at: string; bytes: number }; failure?: string; check?: Proof; verify?: Proof } | null;
@@ -179,11 +180,12 @@ export interface Service {
   health: ServiceHealth;
   version: string;
   last_good: string;
-  rollout: { to: string; by: string; done: number; total: number } | null;
+  rollout: { to: string; by: string; done: number; total: number; running: boolean } | null;
   scale: { count: number; manifest_count: number; by: string } | null;
   /** Missing in the list of services. */
   allows?: ("scale" | "drain" | "interrupt")[];
-  desired: number;
+  has_versions: boolean;
+  placed: number;
   ready: number;
   serving: number | null;
   conditions: Counts<Condition>;
@@ -280,6 +282,7 @@ export interface History {
 
 export interface LogLine {
   instance: string;
+  host: string;
   time: string | null;
   stream: "stdout" | "stderr" | null;
   text: string;
@@ -338,8 +341,7 @@ export interface OperationResult extends Effects {
   version?: string;
   previous_version?: string;
   changes?: string[];
-  /** Of a rollback: the change that it undoes, and the settings that differ. */
-  change?: string | null;
+  /** Of a rollback: the settings that differ. */
   settings?: string[];
   already_undone?: boolean;
   /** Of a change of the count. */
@@ -348,6 +350,10 @@ export interface OperationResult extends Effects {
   selected?: { instance: string; host: string }[];
   services?: ({ moves: { instance: string; from: string; to: string }[] } & Effects)[];
   stuck?: { why: string }[];
+  /** False if the moves in `services` are only those that the option `back` would make. */
+  back?: boolean;
+  /** Of a start, by service. */
+  versions?: Partial<Record<string, string>>;
   started?: string[];
   stopped?: string[];
   held?: string[];
@@ -365,8 +371,31 @@ export interface Operation {
   state: "running" | "succeeded" | "failed";
   exit: number | null;
   error: string | null;
+  went_through?: boolean;
+  summary?: string;
+  /** The keys of the controls with which a refused action would go ahead. */
+  waivers?: string[];
+  basis?: string;
+  stale?: boolean;
+  interrupted_by?: string;
+  /** Set while another master runs it. */
+  reported?: string;
   progress?: Progress[];
   result?: OperationResult | null;
+}
+
+export interface Control {
+  key: string;
+  option: string;
+  label: string;
+  common: boolean;
+  excludes: string;
+  value: string | boolean;
+  loss: string;
+}
+
+export interface Actions {
+  actions: { group: string; action: string; controls: Control[] }[];
 }
 
 export interface Change {

@@ -18,6 +18,14 @@ export function portsText({ ports }: Instance): string {
   return Object.entries(ports).map(([name, port]) => `${name} ${port}`).join(", ");
 }
 
+/** An instance that is ready and gets no clients always has a reason. */
+export function noteOf(instance: Instance): string {
+  const note = ownNote(instance);
+  if (note || statusOf(instance) !== "not-serving") return note;
+  const check = instance.failing_check;
+  return check ? `fails its readiness check: ${check.answer}` : "is not published, so clients are not sent to it";
+}
+
 export function LastBackup({ backup: { last, failure, ...proofs } }: { backup: Instance["backup"] & object }) {
   return (
     <>
@@ -42,7 +50,12 @@ function InstanceRow({ instance, usage, showHost, showBackup }: RowProps) {
   return (
     <tr>
       <th scope="row"><SubjectLink of={instance} /></th>
-      <td><Status of={statusOf(instance)} />{instance.role && <span class="muted"> {instance.role}</span>}</td>
+      <td>
+        <Status of={statusOf(instance)} />{instance.role && <span class="muted"> {instance.role}</span>}
+        {["failed", "backoff", "unhealthy"].includes(condition) && (
+          <div class="optional"><LastOutputLink service={service} index={index} /></div>
+        )}
+      </td>
       {showHost && <td><HostLink host={instance.host} /></td>}
       <td>{instance.version}</td>
       <td class="number">{cpu !== null && percent(cpu)}</td>
@@ -53,9 +66,8 @@ function InstanceRow({ instance, usage, showHost, showBackup }: RowProps) {
       <td class="optional muted">{portsText(instance)}</td>
       <td class="optional number">{instance.restarts}</td>
       <td class="optional number">{condition !== "unknown" && <Age of={instance.since} />}</td>
-      <td class="optional fill muted">{[ownNote(instance), instance.status_text].filter(Boolean).join(" · ")}</td>
-      <td class="optional row-action">
-        {["failed", "backoff", "unhealthy"].includes(condition) && <LastOutputLink service={service} index={index} />}
+      <td class="optional fill muted">
+        {[noteOf(instance), instance.status_text].filter(Boolean).join(" · ")}
       </td>
     </tr>
   );
@@ -89,7 +101,7 @@ export function InstanceTable(filter: { service?: string; host?: string }) {
                     <th class="optional">Ports</th>
                     <th class="optional number">Restarts</th>
                     <th class="optional number">In state</th>
-                    <th class="optional" colSpan={2}>Note</th>
+                    <th class="optional">Note</th>
                   </tr>
                 </thead>
                 <tbody>

@@ -7,7 +7,7 @@ import { useResource } from "../api/resource";
 import { followStream } from "../api/stream";
 import type { JournalEvent, LogLine, Progress } from "../api/types";
 import { day, integer, plural, progressText, timeOfDay } from "../lib/format";
-import { LogBuffer, type LogRow, MAX_LINES } from "../lib/log_buffer";
+import { LogBuffer, type LogRow, MAX_LINES, newestOfEach } from "../lib/log_buffer";
 import { useParameter } from "../lib/route";
 import { versionMarks, withMarks } from "../lib/versions";
 import { Checkbox, Search, useAfterTyping } from "./controls";
@@ -17,6 +17,7 @@ import { RangePicker, useRange } from "./range";
 const REDRAW_MS = 150;
 const MINUTE_MS = 60_000;
 const INITIAL_LINES = 200;
+const FOLDED_LENGTH = 2000;
 const AT_END_PIXELS = 24;
 /** The master needs threads for each instance, so a page does not open a larger log by itself. */
 export const MAX_INSTANCES_UNASKED = 20;
@@ -24,12 +25,16 @@ export const MAX_INSTANCES_UNASKED = 20;
 interface Log {
   /** Undefined until the master has answered. */
   rows?: LogRow[];
+  /** Why it is not live. */
   problem?: string;
+  /** Why a search or a range may lack lines. */
+  gaps?: string;
+  isCut?: boolean;
 }
+type LogQuery = Record<string, string | number | undefined>;
 type OnLog = (changed: Log) => void;
 
-function followLog(path: string, onLog: OnLog): () => void {
-  const buffer = new LogBuffer();
+function followLog(path: string, buffer: LogBuffer, onLog: OnLog): () => void {
   let redraw: number | undefined;
   let endReason = "";
   const stop = followStream(path, {
@@ -56,29 +61,56 @@ function followLog(path: string, onLog: OnLog): () => void {
   };
 }
 
-function readLog(path: string, onLog: OnLog): () => void {
-  const abort = new AbortController();
-  get<{ lines: LogLine[]; warnings: string[] }>(path, abort.signal).then(
-    ({ lines, warnings }) => {
-      const buffer = new LogBuffer();
-      for (const line of lines) buffer.addLine(line);
-      onLog({ rows: buffer.snapshot(), problem: warnings.join("\n") });
-    },
-    (error: unknown) => {
-      if (!abort.signal.aborted) onLog({ problem: messageOf(error) });
-    },
-  );
-  return () => abort.abort();
+async function readLog(query: LogQuery, most: number, buffer: LogBuffer, signal: AbortSignal): Promise<Log> {
+  try {
+    const path = url("logs", { ...query, lines: most + 1 });
+    const { lines, warnings } = await get<{ lines: LogLine[]; warnings: string[] }>(path, signal);
+    const { kept, isCut } = newestOfEach(lines, most);
+    for (const line of kept) buffer.addLine(line);
+    return { rows: buffer.snapshot(), gaps: warnings.join("\n"), isCut };
+  } catch (error) {
+    return { gaps: messageOf(error) };
+  }
 }
 
-/** A stream covers only the instances that existed when it was opened, so a new `placement` opens it again. */
-function useLog(path: string, live: boolean, placement: string): Log {
+/**
+ * A live search reads before it follows, because only a request tells when the search has ended. A stream covers only
+ * the instances that existed when it was opened, so a new `placement` opens it again.
+ */
+function useLog(query: LogQuery, most: number, live: boolean, placement: string): Log {
   const [log, setLog] = useState<Log>({});
   useEffect(() => {
     setLog({});
-    return (live ? followLog : readLog)(path, (changed) => setLog((previous) => ({ ...previous, ...changed })));
-  }, [path, live, placement]);
+    const abort = new AbortController();
+    const buffer = new LogBuffer();
+    const onLog: OnLog = (changed) => setLog((previous) => ({ ...previous, ...changed }));
+    const follow = () => {
+      const path = url("logs", { ...query, lines: Math.min(INITIAL_LINES, most), follow: true });
+      abort.signal.addEventListener("abort", followLog(path, buffer, onLog));
+    };
+    if (live && !query.grep) follow();
+    else {
+      void readLog(query, most, buffer, abort.signal).then((read) => {
+        if (abort.signal.aborted) return;
+        onLog(read);
+        if (live) follow();
+      });
+    }
+    return () => abort.abort();
+  }, [url("logs", query), most, live, placement]);
   return log;
+}
+
+function LongText({ text }: { text: string }) {
+  const [open, setOpen] = useState(false);
+  return (
+    <span class="text">
+      {open ? text : `${text.slice(0, FOLDED_LENGTH)}…`}
+      <button class="small" aria-expanded={open} onClick={() => setOpen(!open)}>
+        {open ? "Show less" : "Show the whole line"}
+      </button>
+    </span>
+  );
 }
 
 /** A line has only its time of day, so a heading precedes each day, unless all lines are from today. */
@@ -90,7 +122,7 @@ function rowElements(rows: LogRow[], showInstance: boolean) {
         <span class="when">{time && timeOfDay(time)}</span>
         {showInstance && <span class="source">{instance}</span>}
         <span class="stream">{kind === "stderr" && "err"}</span>
-        <span class="text">{text}</span>
+        {text.length > FOLDED_LENGTH ? <LongText text={text} /> : <span class="text">{text}</span>}
       </div>
     );
     if (!time || new Date(time).toDateString() === shownDay) return [row];
@@ -122,17 +154,17 @@ function useVersionMarks(subject: LogsProps, rows: LogRow[] | undefined, until: 
 export function Logs({ instances = 1, placement = "", ...subject }: LogsProps) {
   const [range] = useRange();
   const [search, setSearch] = useParameter("grep");
-  const grep = useAfterTyping(search);
+  const grep = useAfterTyping(search.trim());
   const live = !range.since && !range.until;
   const share = Math.ceil(MAX_LINES / Math.max(instances, 1));
-  const lines = live ? Math.min(INITIAL_LINES, share) : share;
-  const path = url("logs", { ...subject, ...range, grep, lines, follow: live });
-  const { rows, problem } = useLog(path, live, placement);
+  const query = { ...subject, ...range, grep };
+  const path = url("logs", query);
+  const { rows, problem, gaps, isCut } = useLog(query, share, live, placement);
   // While the user reads older lines, the view keeps them, even if the buffer drops them.
   const [frozen, setFrozen] = useState<LogRow[] | null>(null);
   const view = useRef<HTMLDivElement>(null);
   const source = frozen ?? rows;
-  const marks = useVersionMarks(subject, source, range.until);
+  const marks = useVersionMarks(subject, grep ? undefined : source, range.until);
   const elements = useMemo(
     () => rowElements(withMarks(source ?? [], marks), subject.index === undefined), [source, marks, subject.index]);
 
@@ -150,7 +182,7 @@ export function Logs({ instances = 1, placement = "", ...subject }: LogsProps) {
   };
   const longestName = Math.max(0, ...(source ?? []).map(({ instance }) => instance.length));
   const unseen = (rows?.at(-1)?.id ?? -1) - (source?.at(-1)?.id ?? -1);
-  const limit = live ? `Up to ${integer(MAX_LINES)} lines` : `The last ${plural(lines, "line")} of each instance`;
+  const limit = live ? `Up to ${integer(MAX_LINES)} lines` : `The last ${plural(share, "line")} of each instance`;
   const tools = (
     <>
       {live && <Checkbox checked={!frozen} onChange={(on) => setFrozen(on ? null : rows ?? [])}>Follow</Checkbox>}
@@ -158,15 +190,17 @@ export function Logs({ instances = 1, placement = "", ...subject }: LogsProps) {
       <Search label="Search logs" value={search} onInput={setSearch} />
     </>
   );
-  const empty = grep ? "No line matches." : live ? "No lines yet." : "No lines in this range.";
+  const none = grep ? "No line matches" : live ? "No lines yet" : "No lines in this range";
+  const empty = gaps ? `${none} in the logs that were read.` : `${none}.`;
+  const waiting = grep ? "Searching…" : "Loading…";
   return (
     <Card title="Logs" note={frozen ? `Paused, ${integer(unseen)} new` : limit} tools={tools}>
-      {problem && (
-        <Callout tone="warn"><strong>The log is {live ? "not live" : "incomplete"}.</strong> {problem}</Callout>
-      )}
+      {problem && <Callout tone="warn"><strong>The log is not live.</strong> {problem}</Callout>}
+      {gaps && <Callout tone="warn"><strong>The log is incomplete.</strong> {gaps}</Callout>}
+      {isCut && <Callout tone="info"><strong>Older lines are left out.</strong> Narrow the range to see them.</Callout>}
       <div class="output log" ref={view} role="log" aria-live="off" aria-label="Log lines" tabIndex={0}
         style={{ "--source-width": `${longestName}ch` }} onScroll={onScroll}>
-        {elements.length ? elements : <p class="muted">{rows ? empty : !problem && "Loading…"}</p>}
+        {elements.length ? elements : <p class="muted">{rows ? empty : !problem && !gaps && waiting}</p>}
       </div>
     </Card>
   );

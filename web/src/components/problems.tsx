@@ -1,7 +1,7 @@
 // Current problems, each with its cause and its next steps.
 import { useContext, useState } from "preact/hooks";
 
-import { actionOfStep, silence, titleOf } from "../actions/action";
+import { actionOfStep, silence, titleOf, unsilence } from "../actions/action";
 import { ActionButton, useMayOperate } from "../actions/button";
 import { Silences } from "../api/alerts";
 import { url } from "../api/client";
@@ -28,7 +28,14 @@ function SilenceButton({ problem }: { problem: Problem }) {
   const silences = useContext(Silences);
   if (!silences || !problem.alert) return null;
   const active = silences.find((one) => covers(one, problem));
-  if (active) return <span class="tag">Silenced, <Remaining until={active.until} /></span>;
+  if (active) {
+    return (
+      <>
+        <span class="tag">Silenced, <Remaining until={active.until} /></span>
+        <ActionButton action={unsilence(active)} look="small" name={`End the silence for ${matchersText(active)}`} />
+      </>
+    );
+  }
   const matchers = matchersFor(problem);
   return <ActionButton action={silence(matchers)} look="small" name={`Silence ${matchersText(matchers)}`} />;
 }
@@ -43,7 +50,10 @@ function NextSteps({ problem, linksOutput }: { problem: Problem; linksOutput: bo
       {next.map((step) => {
         if (!step.path || !mayOperate) return <StepCommand key={step.label + step.command} step={step} />;
         const action = actionOfStep(step, step.path);
-        return <ActionButton key={titleOf(action)} action={action} look="small" name={titleOf(action)} />;
+        const name = action.title?.startsWith(action.verb) === false
+          ? `${action.verb}: ${action.title}`
+          : titleOf(action);
+        return <ActionButton key={name} action={action} look="small" name={name} />;
       })}
       <SilenceButton problem={problem} />
     </div>

@@ -33,14 +33,22 @@ function localTime(time: string): string {
   return new Date(date.getTime() - date.getTimezoneOffset() * 60_000).toISOString().slice(0, 19);
 }
 
-function TimeField({ name, value, onChange }: { name: string; value: string; onChange: (time: string) => void }) {
+interface TimeFieldProps {
+  name: string;
+  value: string;
+  /** The field has whole seconds, and the end of a range includes its second. */
+  plusMs?: number;
+  onChange: (time: string) => void;
+}
+
+function TimeField({ name, value, plusMs = 0, onChange }: TimeFieldProps) {
   const field = useRef<HTMLInputElement>(null);
   // While the user types, the field is incomplete or has a year such as 0002. A render must not reset it.
   useLayoutEffect(() => {
     if (field.current && field.current !== document.activeElement) field.current.value = localTime(value);
   }, [value]);
   const commit = ({ currentTarget: input }: { currentTarget: HTMLInputElement }) => {
-    if (input.validity.valid) onChange(input.value && new Date(input.value).toISOString());
+    if (input.validity.valid) onChange(input.value && new Date(Date.parse(input.value) + plusMs).toISOString());
   };
   return (
     <label>
@@ -70,7 +78,7 @@ export function RangePicker({ unlimited }: { unlimited: string }) {
       {custom && (
         <>
           <TimeField name="From" value={range.since} onChange={(since) => since && setRange({ ...range, since })} />
-          <TimeField name="To" value={range.until} onChange={(until) => setRange({ ...range, until })} />
+          <TimeField name="To" value={range.until} plusMs={999} onChange={(until) => setRange({ ...range, until })} />
         </>
       )}
     </div>

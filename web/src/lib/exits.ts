@@ -1,5 +1,5 @@
 // How processes and operations ended.
-import type { Exit, Failure, JournalEvent, Operation, OperationResult } from "../api/types";
+import type { Exit, Failure, JournalEvent, OperationResult } from "../api/types";
 import { duration, signalName } from "./format";
 
 export function exitText({ exit_status, signal, core, stopped_for, uptime = 0 }: Exit): string {
@@ -18,13 +18,17 @@ export function fetchCoreCommand(instance: string, { core, core_file: path }: Ex
   return `clusterctl cores ${instance} --fetch .${/^\w[\w.+-]*$/.test(name) ? ` --core ${name}` : ""}`;
 }
 
+function isFailure({ kind, alert, exit }: JournalEvent): boolean {
+  return kind === "failed" || Boolean(alert ?? exit?.stopped_for);
+}
+
 /**
  * The newest failure of each instance among the events of a change to `version`, which may be empty. A rollback also
  * stops healthy processes, so an exit that was asked for counts only if nothing else failed.
  */
 export function failuresAmong(events: JournalEvent[], version: string): Failure[] {
   const exits = events.filter((event) => event.exit && (!version || event.version === version));
-  const failed = exits.filter(({ kind, alert, exit }) => kind === "failed" || Boolean(alert ?? exit?.stopped_for));
+  const failed = exits.filter(isFailure);
   const newest = new Map<string, Failure>();
   for (const { service = "", index = 0, host, exit = null } of failed.length ? failed : exits) {
     newest.set(`${index} ${host}`, { instance: `${service}/${index}`, host, problem: "", exit });
@@ -32,9 +36,9 @@ export function failuresAmong(events: JournalEvent[], version: string): Failure[
   return [...newest.values()];
 }
 
-/** A command that skipped unreachable hosts exits with 4, although it did all that it was asked to do. */
-export function wentThrough({ state, exit, error, result }: Operation): boolean {
-  return state === "succeeded" || (exit === 4 && !error && failuresOf(result ?? {}).length === 0);
+/** The newest exit of an instance that nobody asked for. */
+export function lastCrashAmong(events: JournalEvent[]): Exit | undefined {
+  return events.findLast((event) => event.exit && isFailure(event))?.exit ?? undefined;
 }
 
 /** A drain lists a failure both for itself and for the service. */

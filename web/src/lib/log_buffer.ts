@@ -2,7 +2,7 @@
 import type { LogLine } from "../api/types";
 
 export const MAX_LINES = 2000;
-const MAX_LINE_LENGTH = 2000;
+const MAX_LINE_LENGTH = 65_536;
 // eslint-disable-next-line no-control-regex -- terminal color codes start with ESC
 const COLOR_CODES = /\x1b\[[0-9;]*m/g;
 
@@ -12,6 +12,20 @@ export interface LogRow {
   instance: string;
   time: string | null;
   text: string;
+}
+
+/**
+ * Keeps the newest `most` lines of each log, and says whether there were more. Ask the master for one line more than
+ * that.
+ */
+export function newestOfEach(lines: LogLine[], most: number): { kept: LogLine[]; isCut: boolean } {
+  const counts = new Map<string, number>();
+  const kept = [...lines].reverse().filter(({ instance, host }) => {
+    const count = (counts.get(`${instance} ${host}`) ?? 0) + 1;
+    counts.set(`${instance} ${host}`, count);
+    return count <= most;
+  }).slice(0, MAX_LINES).reverse();
+  return { kept, isCut: kept.length < lines.length };
 }
 
 export class LogBuffer {

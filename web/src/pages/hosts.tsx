@@ -1,4 +1,4 @@
-import { drain, undrain } from "../actions/action";
+import { drain, moveBack, undrain } from "../actions/action";
 import { ActionButton } from "../actions/button";
 import { pathOf, url } from "../api/client";
 import { anyChange } from "../api/live";
@@ -179,6 +179,7 @@ export function HostPage({ name }: { name: string }) {
     <>
       <PageHeader title={name} parents={[{ name: "Hosts", href: href("hosts") }]}
         badges={data && <><Status of={data.state} pill /><Tags of={roles(data)} /></>}>
+        {data?.state === "up" && !data.drained && <ActionButton action={moveBack(name)} />}
         {data && <ActionButton action={data.drained ? undrain(name) : drain(name)} />}
       </PageHeader>
       <Loaded from={resource}>{(host) => <HostDetails host={host} />}</Loaded>

@@ -3,23 +3,38 @@ import { ActionButton } from "../actions/button";
 import { pathOf, url } from "../api/client";
 import { serviceChanged } from "../api/live";
 import { useResource } from "../api/resource";
-import type { Instance, Page, Service } from "../api/types";
+import type { Exit, Instance, JournalEvent, Page, Service } from "../api/types";
 import { ExitOutput } from "../components/failures";
-import { LastBackup, portsText } from "../components/instances";
+import { LastBackup, noteOf, portsText } from "../components/instances";
 import { Callout, Card, Empty, Fact, Facts, Loaded, PageHeader } from "../components/layout";
 import { Logs } from "../components/logs";
 import { ProblemsOf } from "../components/problems";
 import { Status, statusOf, toneOf } from "../components/status";
 import { UsageCharts } from "../components/usage";
 import { Age, HostLink } from "../components/values";
-import { exitText } from "../lib/exits";
-import { dayAndTime, ownNote } from "../lib/format";
+import { exitText, lastCrashAmong } from "../lib/exits";
+import { dayAndTime } from "../lib/format";
 import { href } from "../lib/route";
 
 /** During a rollout or a move an instance has two generations. The current one stands for it. */
 function mainGeneration(instances: Instance[]): Instance | undefined {
   const known = instances.filter(({ condition }) => condition !== "unknown");
   return known.find(({ current }) => current) ?? known.at(-1) ?? instances.at(-1);
+}
+
+/** A restart replaces the instance's last exit, so the crash before it comes from the journal. */
+function LastCrash({ of, shown }: { of: Instance; shown?: Exit | null }) {
+  const { instance, service, index, host, condition } = of;
+  const { data } = useResource<{ events: JournalEvent[] }>(
+    url("events", { service, index, host, since: "24h", limit: 100 }),
+    { on: serviceChanged(service), spacingMs: 5000 });
+  const crash = lastCrashAmong(data?.events ?? []);
+  if (!crash || shown?.at === crash.at || condition === "backoff") return null;
+  return (
+    <Card title="Last crash" note={<>{exitText(crash)}, <Age of={crash.at} suffix=" ago" /></>}>
+      <ExitOutput instance={instance} exit={crash} name="Lines before the crash" />
+    </Card>
+  );
 }
 
 function LastOutput({ instance }: { instance: Instance }) {
@@ -29,19 +44,24 @@ function LastOutput({ instance }: { instance: Instance }) {
     spacingMs: 2000,
   });
   const exit = status.data?.instances.find((one) => one.generation === generation)?.last_exit;
-  if (!exit) return status.error ? <Callout tone="warn">The last output is unavailable. {status.error}</Callout> : null;
+  if (!exit && status.error) return <Callout tone="warn">The last output is unavailable. {status.error}</Callout>;
   const tone = toneOf(instance.condition);
   return (
-    <Card title="Last output" tone={tone === "bad" || tone === "warn" ? tone : undefined}
-      note={<>{exitText(exit)}, <Age of={exit.at} suffix=" ago" /></>}>
-      <ExitOutput instance={instance.instance} exit={exit} name="Lines before the exit" />
-    </Card>
+    <>
+      {exit && (
+        <Card title="Last output" tone={tone === "bad" || tone === "warn" ? tone : undefined}
+          note={<>{exitText(exit)}, <Age of={exit.at} suffix=" ago" /></>}>
+          <ExitOutput instance={instance.instance} exit={exit} name="Lines before the exit" />
+        </Card>
+      )}
+      {status.data && <LastCrash of={instance} shown={exit} />}
+    </>
   );
 }
 
 function InstanceDetails({ instance }: { instance: Instance }) {
   const { service, index, host, condition, job } = instance;
-  const note = ownNote(instance);
+  const note = noteOf(instance);
   const reported = condition !== "unknown" && condition !== "missing";
   return (
     <>
@@ -70,7 +90,7 @@ function InstanceDetails({ instance }: { instance: Instance }) {
       </Facts>
       {reported && <LastOutput instance={instance} />}
       {reported && <UsageCharts key={`usage ${host}`} service={service} index={index} host={host} />}
-      {condition !== "missing" && <Logs key={`logs ${host}`} service={service} index={index} host={host} />}
+      {condition !== "missing" && <Logs service={service} index={index} placement={host} />}
     </>
   );
 }

@@ -1,5 +1,5 @@
 import {
-  deploy, dialog, interruptAndRollBack, resetScale, restart, rollBack, scale, start, stop,
+  deploy, deployOf, dialog, interruptAndRollBack, resetScale, restart, rollBack, scale, start, stop,
 } from "../actions/action";
 import { ActionButton } from "../actions/button";
 import { pathOf, url } from "../api/client";
@@ -77,10 +77,15 @@ function commitText({ id, uncommitted, subject }: GitCommit): string {
   return id.slice(0, 8) + (uncommitted ? " with uncommitted changes" : "") + (subject ? ` (${subject})` : "");
 }
 
+function CommitLine({ name, commit }: { name: string; commit: GitCommit }) {
+  return <div class="one-line" title={`${commit.id} ${commit.subject ?? ""}`}>{name}: {commitText(commit)}</div>;
+}
+
 /** What an action did, if no version says that: "SIGQUIT to api/0", or its command. */
 function deedOf({ action, outcome, detail, command }: HistoryEntry): string {
-  if (!["signal", "scale", "drain", "undrain"].includes(action)) return "";
-  return (outcome === "done" && detail) || command.replace(/^\S*clusterctl /, "");
+  if (!["signal", "scale", "drain", "undrain", "stop", "start", "restart"].includes(action)) return "";
+  const fromVerb = command.slice(command.indexOf(` ${action} `) + 1);
+  return (outcome === "done" && detail) || fromVerb;
 }
 
 function HistoryRow({ entry }: { entry: HistoryEntry }) {
@@ -96,10 +101,8 @@ function HistoryRow({ entry }: { entry: HistoryEntry }) {
       <td><Status of={entry.outcome} /></td>
       <td class="optional fill muted">
         {entry.who}
-        {entry.source_commit && <div title={entry.source_commit.id}>Source: {commitText(entry.source_commit)}</div>}
-        {entry.inventory_commit && (
-          <div title={entry.inventory_commit.id}>Inventory: {commitText(entry.inventory_commit)}</div>
-        )}
+        {entry.source_commit && <CommitLine name="Source" commit={entry.source_commit} />}
+        {entry.inventory_commit && <CommitLine name="Inventory" commit={entry.inventory_commit} />}
         {entry.detail && entry.detail !== deed && <div>{entry.detail}</div>}
       </td>
       <td class="number muted"><Age of={entry.began} suffix=" ago" /></td>
@@ -177,8 +180,8 @@ function Versions({ service: { service, application, versions, version: deployed
   );
 }
 
-function ServiceActions({ service: { service, application, health, conditions, allows } }: { service: Service }) {
-  const count = Object.values(conditions).reduce((sum, some) => sum + some, 0);
+function ServiceActions({ of }: { of: Service }) {
+  const { service, application, health, conditions, allows, placed } = of;
   const goBack = allows?.includes("interrupt") ? interruptAndRollBack : rollBack;
   const deployed = health !== "undeployed";
   const running = deployed && health !== "stopped";
@@ -187,9 +190,9 @@ function ServiceActions({ service: { service, application, health, conditions, a
       {Boolean(conditions.stopped ?? conditions.failed) && <ActionButton action={start(service)} />}
       {running && <ActionButton action={stop(service)} />}
       {running && <ActionButton action={restart(service)} />}
-      {allows?.includes("scale") && <ActionButton action={scale(service, count)} />}
+      {allows?.includes("scale") && <ActionButton action={scale(service, placed)} />}
       {deployed && <ActionButton action={goBack(application ?? service)} />}
-      <ActionButton action={deploy(application ?? service)} look="primary" />
+      <ActionButton action={deployOf(of)} look="primary" />
     </>
   );
 }
@@ -203,18 +206,18 @@ export function ServicePage({ name }: { name: string }) {
       <PageHeader title={name} parents={[{ name: "Services", href: href() }]}
         badges={data && <Status of={data.health} pill />}>
         <a class="button" href={href("services", name, "logs")}>Logs</a>
-        {data && <ServiceActions service={data} />}
+        {data && <ServiceActions of={data} />}
       </PageHeader>
       <Loaded from={resource}>
         {(service) => (
           <>
             <ProblemsOf service={name} />
-            {service.rollout && <Rollout from={service.version} rollout={service.rollout} />}
+            {service.rollout?.running && <Rollout from={service.version} rollout={service.rollout} />}
             <Scaled service={service} />
             <FailedDeploy history={history.data} />
             <Facts>
               <Fact name={service.serving === null ? "Ready" : "Serving"}>
-                {integer(service.serving ?? service.ready)} of {integer(service.desired)}
+                {integer(service.serving ?? service.ready)} of {integer(service.placed)}
               </Fact>
               {service.application && <Fact name="Application">{service.application}</Fact>}
               <Fact name="Version">{service.version}</Fact>

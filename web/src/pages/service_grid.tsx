@@ -1,6 +1,6 @@
 // The overview's table of services. A small cluster gets one column per host.
 import { Fragment } from "preact";
-import { deploy, rollBack } from "../actions/action";
+import { deployOf, rollBack } from "../actions/action";
 import { ActionButton } from "../actions/button";
 import { url } from "../api/client";
 import { anyChange } from "../api/live";
@@ -72,7 +72,7 @@ function FactsRow({ service }: { service: Service }) {
 
 function ServiceRow({ service, layout: { columns, facts, phone } }: { service: Service; layout: Layout }) {
   const { service: name, cells, rollout } = service;
-  const omitted = Object.values(service.conditions).reduce((sum, count) => sum + count, 0) - cells.length;
+  const omitted = service.placed - cells.length;
   return (
     <tr class={service.application ? "process" : undefined}>
       <th scope="row">
@@ -80,7 +80,7 @@ function ServiceRow({ service, layout: { columns, facts, phone } }: { service: S
         {!phone && <SiteLinks service={service} />}
       </th>
       <td><Status of={service.health} /></td>
-      <td class="number">{service.serving ?? service.ready}<span class="muted">/{service.desired}</span></td>
+      <td class="number">{service.serving ?? service.ready}<span class="muted">/{service.placed}</span></td>
       <td class="optional">{service.version}{rollout && ` → ${rollout.to}`}</td>
       {facts.map((fact) => <td key={fact.name}>{fact.appliesTo(service) && <fact.Value service={service} />}</td>)}
       {columns.map(({ host }) => (
@@ -101,12 +101,12 @@ function ServiceRow({ service, layout: { columns, facts, phone } }: { service: S
 }
 
 /** The processes of an application change their version together. */
-function ApplicationRow({ name, width }: { name: string; width: number }) {
+function ApplicationRow({ name, process, width }: { name: string; process: Service; width: number }) {
   return (
     <tr class="application">
       <th scope="row"><span class="name">{name}</span></th>
       <td colSpan={width - 1}>
-        <ActionButton action={deploy(name)} look="small" name={`Deploy ${name}`} />{" "}
+        <ActionButton action={deployOf(process)} look="small" name={`Deploy ${name}`} />{" "}
         <ActionButton action={rollBack(name)} look="small" name={`Roll back ${name}`} />
       </td>
     </tr>
@@ -122,7 +122,7 @@ function ServiceRows({ services, layout }: { services: Service[]; layout: Layout
     const members = services.filter((one) => groupOf(one) === name);
     return (
       <Fragment key={name}>
-        {members.some((one) => one.application) && <ApplicationRow name={name} width={width} />}
+        {members[0]?.application && <ApplicationRow name={name} process={members[0]} width={width} />}
         {members.map((one) => (
           <Fragment key={one.service}>
             <ServiceRow service={one} layout={layout} />

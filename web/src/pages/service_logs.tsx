@@ -8,8 +8,7 @@ import { MAX_INSTANCES_UNASKED, ServiceLogs } from "../components/logs";
 import { Status } from "../components/status";
 import { href } from "../lib/route";
 
-function AllLogs({ service: { service, conditions, cells } }: { service: Service }) {
-  const instances = Object.values(conditions).reduce((sum, count) => sum + count, 0);
+function AllLogs({ service: { service, placed: instances, cells } }: { service: Service }) {
   // The cells of a larger service are a sample that changes with their conditions.
   const placement = instances > cells.length ? [instances] : cells.map(({ index, host }) => `${index} ${host}`);
   return <ServiceLogs service={service} instances={instances} placement={placement.join()} />;

@@ -31,7 +31,8 @@ function Lanes({ entries }: { entries: TimelineEntry[] }) {
           <span>{name}</span>
           <div class="lane">
             {entries.filter(({ category }) => categories.includes(category)).reverse().map((entry) => (
-              <span key={entry.id} class={`mark ${entryTone(entry)}`} title={`${timeOfDay(entry.at)} ${entry.text}`}
+              <span key={entry.id} class={`mark ${entryTone(entry)} ${entry.severity}-rank`}
+                title={`${timeOfDay(entry.at)} ${entry.text}`}
                 style={{ left: `${100 - ((end - Date.parse(entry.at)) / span) * 100}%` }}>
                 <Icon name={entryTone(entry)} />
               </span>
@@ -96,7 +97,7 @@ export function TimelinePage() {
         {scope && <a class="button" href={href("timeline")}>Show the whole cluster</a>}
       </PageHeader>
       <Card title="Events" note={timeline.data && integer(timeline.data.total)} tools={tools}>
-        <Loaded from={timeline}>
+        <Loaded from={timeline.code === "usage" ? { error: timeline.error } : timeline}>
           {(page) => (
             <>
               {page.warnings.length > 0 && <Callout tone="warn">{page.warnings.join("\n")}</Callout>}
