@@ -42,6 +42,7 @@ CCTL_DESCRIBE(DataInfo) {
   v.maybe("partial", m.partial), v.maybe("space", m.space), v.maybe("free", m.free);
   v.maybe("outside_links", m.outside_links), v.maybe("unreadable", m.unreadable);
   v.maybe("irreplaceable", m.irreplaceable);
+  v.maybe("unwritable", m.unwritable), v.maybe("read_only", m.is_read_only);
   v.maybe("noted", m.is_noted), v.maybe("unknown", m.is_unknown), v.maybe("in_place", m.in_place);
   v.maybe("absent", m.storage.absent), v.maybe("filled", m.storage.filled);
   v.maybe("left", m.storage.left), v.maybe("displaced", m.storage.displaced);

@@ -105,9 +105,11 @@ struct DataInfo {
   std::vector<std::string> outside_links{};  // a few, as "PATH -> TARGET"
   std::string unreadable{};                  // why it cannot be copied
   std::string irreplaceable{};               // why a copy cannot take its place
-  bool is_noted = false;    // a stateful instance has used a data directory on this host
-  bool is_unknown = false;  // its files come from no import, and no backup was made of them
-  bool in_place = false;    // an import is unpacked inside it, so the instance must stop first
+  bool is_noted = false;      // a stateful instance has used a data directory on this host
+  bool is_unknown = false;    // its files come from no import, and no backup was made of them
+  bool in_place = false;      // an import is unpacked inside it, so the instance must stop first
+  std::string unwritable{};   // why the mark of a handover could not be stored
+  bool is_read_only = false;  // its file system is, so its files cannot change
   StorageVerdict storage{};
   LayerDatabases layer_databases{};  // a few, of its running containers
   bool has_sqlite = false;

@@ -22,6 +22,7 @@ struct DiskUse {
   uint64_t free = 0;  // for a user other than root
   uint64_t inodes_total = 0;
   uint64_t inodes_free = 0;
+  std::string unwritable{};  // why a test write has failed
 
   bool lacksBytes() const { return percentUsed(free, total) >= kNearlyFullPercent; }
   bool lacksInodes() const { return percentUsed(inodes_free, inodes_total) >= kNearlyFullPercent; }

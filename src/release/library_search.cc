@@ -113,11 +113,19 @@ std::vector<std::string> LibrarySearch::factNames() const {
 ReleaseInfo LibrarySearch::withoutFound(ReleaseInfo release,
                                         const std::set<std::string>& paths) const {
   const auto exists = [&](const std::string& path) { return paths.contains(path); };
+  const auto finds = [&](const ElfNeeds& elf, const std::string& name) {
+    const auto found = candidates_.find({elf.path, name});
+    return found != candidates_.end() && std::ranges::any_of(found->second, exists);
+  };
+  // The loader takes a program's needs first, and does not search again for a name that it has.
+  std::set<std::string> loaded_by_programs;
+  for (const ElfNeeds& elf : release.elf)
+    for (const std::string& name : elf.needed)
+      if (!elf.interpreter.empty() && finds(elf, name)) loaded_by_programs.insert(name);
   for (ElfNeeds& elf : release.elf)
     std::erase_if(elf.needed, [&](const std::string& name) {
-      const auto found = candidates_.find({elf.path, name});
-      return has_unknown_directory_ ||
-             (found != candidates_.end() && std::ranges::any_of(found->second, exists));
+      return has_unknown_directory_ || finds(elf, name) ||
+             (elf.interpreter.empty() && loaded_by_programs.contains(name));
     });
   return release;
 }

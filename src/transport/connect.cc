@@ -115,6 +115,12 @@ class Connector {
     const bool may_switch = target_.engine == Engine::kAuto;
     if (may_switch && host_.needs_openssh) return connectOpenssh();
 
+    // Only OpenSSH verifies certificates, and sshd penalizes a connection that ends before a login.
+    CCTL_TRY(known_, shared_.knownHosts(knownFiles(), host_.revoked_host_keys));
+    if (may_switch && known_->knowsOnlyAuthority(knownName(), knownPort()) &&
+        !whyOpensshCannotRun())
+      return connectOpenssh();
+
     auto builtin = connectBuiltin();
     if (builtin || !may_switch || openssh_reason_.empty()) return builtin;
     auto openssh = connectOpenssh();
@@ -132,7 +138,6 @@ class Connector {
   // Sets openssh_reason_ if it fails for lack of something that OpenSSH has.
   Result<Connected> connectBuiltin() {
     restartClock();
-    CCTL_TRY(known_, shared_.knownHosts(knownFiles(), host_.revoked_host_keys));
     CCTL_TRY(Session session, greet(known_->typesFor(knownName(), knownPort(), false)));
     has_greeted_ = true;
     CCTL_TRY(HostKey key, session.hostKey());

@@ -257,6 +257,13 @@ HostKeyCheck KnownHosts::checkName(const std::string& name, const HostKey& key) 
   return check;
 }
 
+bool KnownHosts::knowsOnlyAuthority(std::string_view host, int port) const {
+  // The check of a key that is in no line looks at every hashed name, which is slow.
+  if (std::ranges::count(lines_, Marker::kAuthority, &Line::marker) == 0) return false;
+  const HostKeyCheck unknown = check(host, port, {});
+  return unknown.has_authority && unknown.verdict == Verdict::kNew;
+}
+
 std::optional<HostKey> KnownHosts::firstKey(std::string_view host, int port) const {
   for (const size_t index : linesFor(knownHostsName(host, port))) {
     if (lines_[index].marker == Marker::kNone) return lines_[index].key;

@@ -56,6 +56,8 @@ class KnownHosts {
   // Types known for the host, in the files' order: what to ask the server for first. Without
   // `hashed`, hashed lines are not looked at, which is cheap.
   std::vector<std::string> typesFor(std::string_view host, int port, bool hashed) const;
+  // Whether a @cert-authority line matches the host, and no key of its own is known.
+  bool knowsOnlyAuthority(std::string_view host, int port) const;
   // The first key that is known for the host.
   std::optional<HostKey> firstKey(std::string_view host, int port) const;
 

@@ -58,6 +58,21 @@ std::vector<std::string> splitWords(std::string_view line) {
   return words;
 }
 
+// Whether ssh may read a line in another way than splitWords(): it also knows single quotes,
+// backslashes and quotes inside a word, and newer versions expand `%` and `$` in Include.
+bool isBeyondReader(std::string_view line, const std::vector<std::string>& words) {
+  // After a closing quote, the word may go on.
+  const auto continues = [&](const std::string& word) {
+    const size_t at = line.find(fmt::format("\"{}\"", word));
+    const size_t end = at + word.size() + 2;
+    return at != std::string_view::npos && end < line.size() &&
+           std::isspace(static_cast<unsigned char>(line[end])) == 0;
+  };
+  return std::ranges::any_of(words, [&](const std::string& word) {
+    return word.find_first_of("'\"\\%$") != std::string::npos || continues(word);
+  });
+}
+
 // Settings that change nothing for us: files with only these need no `ssh -G`.
 bool matters(const std::string& key) {
   static const std::set<std::string> kKeys = {"hostname",
@@ -147,8 +162,9 @@ struct SshConfig::Sources {
   // Where $HOME is not the account's home, ssh would look in the wrong place. It reads this
   // instead.
   std::optional<MemoryFile> includes;
-  bool relevant = false;  // there is a setting that matters
-  bool per_host = false;  // Match or % tokens: no two hosts need be alike
+  bool relevant = false;   // there is a setting that matters
+  bool per_host = false;   // Match or % tokens: no two hosts need be alike
+  bool is_unsure = false;  // there may be files, patterns or settings that we have not seen
   std::vector<std::vector<std::string>> host_patterns;  // of each Host line
   std::set<std::string> host_names;                     // values of HostName
   std::set<std::string> keys;                           // settings present
@@ -180,6 +196,9 @@ void SshConfig::Sources::addText(const std::string& text, const std::string& dir
     auto words = splitWords(line);
     if (words.empty()) return;
     words[0] = lowerCase(words[0]);
+    if ((words[0] == "include" || words[0] == "host" || words[0] == "hostname") &&
+        isBeyondReader(line, words))
+      is_unsure = relevant = per_host = true;
     addLine(words, directory, home, depth);
   });
 }
@@ -618,7 +637,7 @@ Result<ResolvedHost> SshConfig::resolve(const SshTarget& target, Deadline deadli
   }
   CCTL_TRY(const auto sources, sourcesFor(target));
   CCTL_TRY(const SshSettings settings, settingsFor(target, *sources, deadline, cancel));
-  bool needs_defaults = sources->keys.contains("identityfile");
+  bool needs_defaults = sources->is_unsure || sources->keys.contains("identityfile");
   for (const auto& key : algorithmKeys()) needs_defaults |= sources->keys.contains(key);
   // Without a word about them in any file, what ssh -G prints are the defaults.
   const SshSettings& usual = needs_defaults ? defaults(deadline, cancel) : settings;

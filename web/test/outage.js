@@ -93,7 +93,8 @@ const STEPS = {
   },
 
   async start() {
-    assert.notDeepEqual(await act("services/api", "Start", () => appears(/, at version \d/, dialog)), []);
+    const namesVersion = () => appears(/, at version \d|let it go ahead/, dialog);
+    assert.notDeepEqual(await act("services/api", "Start", namesVersion), []);
   },
 
   async scale() {
@@ -136,9 +137,46 @@ const STEPS = {
     await button("Deploy api", dialog).click();
     await appears("Nothing was changed", dialog.getByRole("alert"));
     await appears("3 → 2", dialog);
-    await page.goBack();
+    await page.goto(`${url}/#/hosts`);
     await dialog.waitFor({ state: "detached" });
     assert.deepEqual(versionsOf(await agreeWithStatus()), ["3"]);
+  },
+
+  async "stop at a canary, and finish"() {
+    const withCanary = await act("services/api", "Deploy", async () => {
+      await chooseVersion("2")();
+      await dialog.getByText("More options").click();
+      await dialog.getByLabel("Change only the canary").check();
+    });
+    assert.deepEqual(versionsOf(withCanary).sort(), ["1", "2"]);
+    await button("Finish the deploy of api", card("current problem")).click();
+    assert.match(await followAdviceAndConfirm(), /^Done/);
+    assert.deepEqual(versionsOf(await agreeWithStatus()), ["2"]);
+  },
+
+  async "interrupt a deploy that hangs"() {
+    await openDialog("services/api", "Deploy");
+    await chooseVersion("3")();
+    await button("Deploy api", dialog).click();
+    await appears("api/", dialog.getByRole("log"));
+    await button("Interrupt", dialog).click();
+    await dialog.getByRole("button", { name: /^Interrupt the operation of/ }).click();
+    await appears(/Interrupted \(exit 130\).*has interrupted it/, dialog.getByRole("status"));
+    await button("Close").click();
+  },
+
+  async "lose the leader during a deploy that hangs"() {
+    await openDialog("services/api", "Deploy");
+    await chooseVersion("3")();
+    await button("Deploy api", dialog).click();
+    await appears("api/", dialog.getByRole("log"));
+    await clusterctl("signal", "KILL", "clusterctl-master");
+    await appears("The operation was lost.", dialog);
+    assert.equal(await button("Interrupt", dialog).count(), 0);
+    await button("Close").click();
+    await button("Roll back api", card("current problem")).first().click();
+    assert.match(await followAdviceAndConfirm(), /^Done/);
+    assert.deepEqual(versionsOf(await agreeWithStatus()), ["2"]);
   },
 
   async "say that a log lacks a host"() {

@@ -1,5 +1,6 @@
 // Tests of the page's pure modules. tests/e2e/masters/test_dashboard.py runs them.
 import assert from "node:assert/strict";
+import process from "node:process";
 import { test } from "node:test";
 
 import { buildSync } from "esbuild";
@@ -80,6 +81,16 @@ test("stored samples are five minutes apart without a gap", () => {
 test("sizes and durations have readable units", () => {
   assert.deepEqual([0, 1023, 1536, 5 * 2 ** 30].map(lib.bytes), ["0 B", "1023 B", "1.5 KiB", "5 GiB"]);
   assert.deepEqual([-5, 59_999, 3_660_000, 90_000_000].map(lib.duration), ["0s", "59s", "1h 1m", "1d 1h"]);
+});
+
+test("a chart names the day at midnight, and has no gap when the clocks change", () => {
+  process.env.TZ = "Europe/Berlin";
+  const hoursFrom = (time) => [0, 1, 2, 3, 4].map((hours) => Date.parse(time) / 1000 + hours * 3600);
+  const ticksFrom = (time) => hoursFrom(time).map((tick) => lib.tickText(tick, 3600));
+  assert.deepEqual(ticksFrom("2026-03-28T22:00:00Z"), ["23:00", "Mar 29", "01:00", "03:00", "04:00"]);
+  assert.deepEqual(ticksFrom("2026-10-24T22:00:00Z"), ["Oct 25", "01:00", "02:00", "02:00", "03:00"]);
+  const change = Date.parse("2026-03-29T01:00:00Z") / 1000;
+  assert.equal(lib.withGaps({ time: [change - 15, change, change + 15], series: {} }).time.length, 3);
 });
 
 test("a setting reads as in a manifest", () => {

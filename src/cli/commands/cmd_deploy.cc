@@ -6,6 +6,7 @@
 #include "base/temp_dir.h"
 #include "cli/command.h"
 #include "cli/commands/host_packages.h"
+#include "cli/commands/other_inputs.h"
 #include "cli/commands/release_add.h"
 #include "cli/commands/release_image.h"
 #include "cli/commands/release_sources.h"
@@ -151,7 +152,9 @@ Result<int> runDeploy(Context& context, DeployOptions options) {
   if (build || options.install_packages)
     CCTL_CHECK(providePackagesFor(context, request.service, options.install_packages));
   const DeployVersion deploy = std::bind_front(deployVersion, std::ref(context), options);
-  return build ? deployCommit(context, *build, request, deploy) : deploy(request);
+  Result<int> code = build ? deployCommit(context, *build, request, deploy) : deploy(request);
+  if (code) storeMissingAlertSecrets(context);
+  return code;
 }
 
 Result<int> runRollback(Context& context, const DeployOptions& options) {

@@ -204,7 +204,8 @@ Result<std::vector<ops::Finding>> findOtherSettings(Context& context,
 // The examination of the hosts and of the registry goes deeper than the common list does.
 bool isFoundAlready(const serve::ClusterProblem& problem) {
   return problem.service.empty() && problem.kind != serve::ProblemKind::kAlert &&
-         problem.kind != serve::ProblemKind::kUndelivered;
+         problem.kind != serve::ProblemKind::kUndelivered &&
+         problem.kind != serve::ProblemKind::kExpiry;
 }
 
 // Without a registry, these are the problems that the hosts alone show.

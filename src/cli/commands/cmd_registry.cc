@@ -4,6 +4,7 @@
 
 #include "base/text.h"
 #include "cli/command.h"
+#include "cli/commands/other_inputs.h"
 #include "cli/commands/registry_etcd.h"
 #include "cli/commands/signer_exit.h"
 #include "cli/exit_codes.h"
@@ -374,6 +375,7 @@ Result<int> runSync(Context& context) {
   CCTL_TRY(const ops::SyncOutcome outcome, registers != nullptr
                                                ? ops::syncAll(*operation, *registers, dry_run)
                                                : syncWithoutMembers(context, *operation, dry_run));
+  storeMissingAlertSecrets(context);
   context.printEither(syncJson(outcome, dry_run), syncText(outcome, dry_run));
   if (!outcome.members.empty() && !dry_run) {
     CCTL_TRY(const auto membership, registers->membership());

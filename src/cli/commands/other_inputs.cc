@@ -34,6 +34,19 @@ bool applyAlertSecrets(ops::Operation& operation, bool dry_run) {
 
 }  // namespace
 
+void storeMissingAlertSecrets(Context& context) {
+  if (context.inMaster() || context.globals().dry_run || context.cancel().cancelled()) return;
+  const Result<ops::Operation*> found = context.operation();
+  if (!found || neededAlertSecrets((*found)->inventory()).empty()) return;
+  ops::Operation& operation = **found;
+  operation.fleet.begin(operation.inventory().serve.hosts, ops::Need::kShim);
+  if (serve::loadAlertSecrets(operation.fleet)) return;
+  const Result<SecretValues> values = serve::resolveAlertSecrets(operation);
+  if (!values) return;  // not every operator can read those sources
+  if (const Result<void> stored = serve::storeAlertSecrets(operation, *values); !stored)
+    operation.warnOnce("", stored.error().message);
+}
+
 Result<bool> applyOtherInputs(Context& context, const ops::Proposal& plan, bool is_whole,
                               bool dry_run) {
   if (context.inMaster() || context.cancel().cancelled()) return false;
@@ -49,14 +62,19 @@ Result<bool> applyOtherInputs(Context& context, const ops::Proposal& plan, bool 
                                                 name));
     has_edits = true;
   }
-  if (!is_whole) return has_edits;
+  if (!is_whole) {
+    storeMissingAlertSecrets(context);
+    return has_edits;
+  }
   if (ops::needsNewInstall(*operation).value_or(false)) {
     operation->warnOnce("",
                         "the edit of `serve` or of its certificate takes effect only with "
                         "'clusterctl serve --install'");
     has_edits = true;
   }
-  return applyAlertSecrets(*operation, dry_run) || has_edits;
+  has_edits |= applyAlertSecrets(*operation, dry_run);
+  storeMissingAlertSecrets(context);
+  return has_edits;
 }
 
 }  // namespace cctl::cli

@@ -11,4 +11,8 @@ namespace cctl::cli {
 [[nodiscard]] Result<bool> applyOtherInputs(Context& context, const ops::Proposal& plan,
                                             bool is_whole, bool dry_run);
 
+// Stores the secrets of the webhooks if no host has them and this machine can read them, so that a
+// master in the foreground finds them. It never fails the command.
+void storeMissingAlertSecrets(Context& context);
+
 }  // namespace cctl::cli

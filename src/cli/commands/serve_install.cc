@@ -12,6 +12,7 @@
 #include "ops/commands/install_masters.h"
 #include "ops/masters/master_binary.h"
 #include "serve/alerts/alert_targets.h"
+#include "serve/core/expiries.h"
 
 namespace cctl::cli {
 namespace {
@@ -91,6 +92,7 @@ Result<int> runInstallMasters(Context& context, bool skip_unreachable) {
                 "serve.listen {}: tokens would cross the network unencrypted; set serve.tls, or "
                 "serve.behind_proxy if a proxy terminates TLS",
                 settings.listen.text());
+  CCTL_CHECK(serve::checkServeCertificate(*inventory, SystemClock().wall()));
   CCTL_TRY(const ops::MastersRequest request, mastersRequest(context, skip_unreachable));
   if (context.globals().dry_run) {
     context.printDryRun(

@@ -12,12 +12,10 @@ namespace {
 
 // "host3 is down since TIME: REASON", or "SUBJECT: CAUSE".
 std::string headlineOf(const serve::ClusterProblem& problem) {
-  if (problem.kind != serve::ProblemKind::kHost || !problem.text.starts_with("is "))
-    return about(problem.subject(), problem.text);
-  std::string text = problem.text;
-  if (problem.since)
-    text.insert(std::min(text.find(':'), text.size()), " since " + formatTime(*problem.since));
-  return fmt::format("{} {}", problem.host, text);
+  if (problem.host_state.empty()) return about(problem.subject(), problem.text);
+  return fmt::format("{} {}{}{}{}", problem.host, problem.host_state,
+                     problem.since ? " since " + formatTime(*problem.since) : "",
+                     problem.host_cause.empty() ? "" : ": ", problem.host_cause);
 }
 
 }  // namespace

@@ -225,4 +225,14 @@ Result<CertifiedKey> certifyKey(const std::string& chain, const std::string& key
   return certified;
 }
 
+Result<CertificateValidity> validityOfCertificate(const std::string& pem) {
+  const auto in = readerOf(pem);
+  const auto leaf = owned(PEM_read_bio_X509(in.get(), nullptr, noPassphrase, nullptr), X509_free);
+  if (!leaf) return cryptoError("the certificate is not in PEM");
+  CertificateValidity validity;
+  CCTL_TRY(validity.not_before, wallTimeOf(X509_get0_notBefore(leaf.get())));
+  CCTL_TRY(validity.not_after, wallTimeOf(X509_get0_notAfter(leaf.get())));
+  return validity;
+}
+
 }  // namespace cctl::ops

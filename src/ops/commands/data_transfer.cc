@@ -293,15 +293,27 @@ Result<DataOutcome> exportData(Operation& operation, const DataRequest& request)
                          outcome);
     });
   };
-  if (!request.live) {
+  CCTL_TRY(const Placed where, findData(operation, request.id, false));
+  CCTL_TRY(const auto disk, inspectData(operation, where.host, {ref}));
+  if (disk.is_read_only) {
+    // A stop would write to that disk, and the instance could not start again.
+    operation.events.warning(request.id.text(),
+                             "is not stopped, because its disk is read-only; the archive has its "
+                             "files as after a crash");
+  } else if (request.live) {
+    operation.events.warning(request.id.text(),
+                             "is not stopped, so the archive may be inconsistent: files are read "
+                             "one after the other while they change");
+  } else if (!disk.unwritable.empty()) {
+    return fail(Code::kRefused,
+                "{0} was not exported, because its disk on {1} could not record a pause: {2}; run "
+                "'clusterctl stop {0}', and export it with --live, which writes nothing",
+                request.id, where.host, disk.unwritable);
+  } else {
     CCTL_CHECK(transferLocked(operation, request, Direction::kExport, transfer, outcome));
     return outcome;
   }
-  CCTL_TRY(const Placed where, findData(operation, request.id, false));
   outcome.host = where.host;
-  operation.events.warning(request.id.text(),
-                           "is not stopped, so the archive may be inconsistent: files are read one "
-                           "after the other while they change");
   CCTL_CHECK(checkExport(operation, where));
   if (request.dry_run) return outcome;
   CCTL_TRY(const auto host, operation.fleet.connectAgain(where.host, operation.cancel));

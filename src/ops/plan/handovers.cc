@@ -81,6 +81,12 @@ Result<void> checkCopies(const std::vector<PlannedCopy>& copies, bool accepts_li
                         one.to, why));
     };
     if (!source.unreadable.empty()) refuse("in its data directory, " + source.unreadable);
+    if (!source.unwritable.empty())
+      refuse(fmt::format(
+          "its disk cannot store the mark that keeps two copies from running: {1}; save its data "
+          "with 'clusterctl data export {0}', switch {2} off, move the instance with "
+          "--skip-unreachable and --without-data, and run 'clusterctl data import {0}'",
+          move.id, source.unwritable, move.from));
     if (!target.irreplaceable.empty()) refuse(target.irreplaceable);
     if (!source.outside_links.empty() && !accepts_links)
       refuse(fmt::format(

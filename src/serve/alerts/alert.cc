@@ -33,6 +33,7 @@ void describe(auto& field, Either<Alert> auto& alert) {
   field.maybe("lines", alert.lines);
   field.maybe("critical", alert.critical);
   field.maybe("had_other_severity", alert.had_other_severity);
+  field.maybe("rises", alert.rises);
 }
 
 void describe(auto& field, Either<OpenAlert> auto& open) {
@@ -46,6 +47,8 @@ void describe(auto& field, Either<OpenAlert> auto& open) {
   field.maybe("critical", open.alert.critical);  // where leaders up to 0.10.0 have it
   field.maybe("message", open.message);
   field.maybe("accepted", open.accepted);
+  field.maybe("has_unanswered", open.news.has_unanswered);
+  field.maybe("failover_has_failed", open.news.failover_has_failed);
 }
 
 void describe(auto& field, Either<PendingAlert> auto& pending) {
@@ -122,6 +125,15 @@ void inferAcceptance(AlertState& state) {
   withdrawAcceptanceOfPending(state);
 }
 
+// A leader of 0.11.0 stored a host's news as words behind its state: "down, failover failed".
+void splitOldVariants(AlertState& state) {
+  for (auto& [key, open] : state.open) {
+    open.news.has_unanswered |= open.variant.find(", unanswered") != std::string::npos;
+    open.news.failover_has_failed |= open.variant.ends_with(", failover failed");
+    open.variant = open.variant.substr(0, open.variant.find(','));
+  }
+}
+
 void dropLongTexts(AlertState& state) {
   withdrawAcceptanceOfPending(state);
   std::erase_if(state.outbox, [](const PendingAlert& one) {
@@ -180,6 +192,7 @@ Result<AlertState> readAlertState(registry::Registers& registers, WallTime now,
   if (value.value.isNull()) return AlertState{now};
   CCTL_TRY(StoredAlerts stored, decodeStored<StoredAlerts>(value, kAlertsKey));
   if (!stored.records_acceptance) inferAcceptance(stored.state);
+  splitOldVariants(stored.state);
   return std::move(stored.state);
 }
 

@@ -21,16 +21,24 @@ struct Alert {
   std::vector<std::string> lines{};  // the output before a crash; see alert_lines.h
   bool critical = false;
   bool had_other_severity = false;  // under which Alertmanager may still have it
+  int rises = 0;                    // how often it has turned critical after it was sent
 
   std::string_view severity() const;  // "critical", "warning", or "info" for good news
   bool isOneTimeEvent() const;        // such as a crash: no condition follows that could end
   bool operator==(const Alert&) const = default;
 };
 
+// What the alert of a host has reported beside its state. A change is reported again.
+struct HostNews {
+  bool has_unanswered = false;  // an instance there answers no witness
+  bool failover_has_failed = false;
+  bool operator==(const HostNews&) const = default;
+};
+
 // A condition that has not ended yet.
 struct OpenAlert {
   Alert alert{};                        // its text is a short summary
-  std::string variant{};                // a change of it is reported again
+  std::string variant{};                // of a host: its state. A change is reported again.
   std::vector<std::string> notified{};  // the targets that should have it
   // Of a host: its instances that may fail over. Of an instance: itself.
   std::vector<std::string> instances{};
@@ -40,6 +48,7 @@ struct OpenAlert {
   std::string message{};            // the whole text of its last message
   // The targets that have accepted it, and whether as critical.
   std::map<std::string, bool> accepted{};
+  HostNews news{};
 
   Alert lastMessage() const;
   bool operator==(const OpenAlert&) const = default;

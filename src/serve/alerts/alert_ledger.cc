@@ -11,16 +11,12 @@
 namespace cctl::serve {
 namespace {
 
-// Ends the variant of a host, so that its alert is corrected once when a promised failover fails,
-// and once more when that failover completes.
-constexpr char kFailoverFailed[] = ", failover failed";
-// Part of the variant too, so that the alert is corrected once an instance answers no witness.
-constexpr char kUnansweredVariant[] = ", unanswered";
 constexpr Millis kQuorumLostAfter{3'000};
 constexpr Millis kFirstQuorumWithin{15'000};  // after a master's start
 constexpr Millis kProblemAlertAfter{10'000};
 constexpr Millis kPageEventAfter{30'000};
 constexpr Millis kStaysCriticalFor{60'000};
+constexpr Millis kCrashIsNewsFor = 2 * kProblemAlertAfter;
 constexpr Millis kRefreshTextsEvery{10'000};
 constexpr size_t kLongestAlertText = 1'000;
 
@@ -129,6 +125,7 @@ void AlertLedger::update(const AlertInput& input) {
     texts_refreshed_ = input.now;
   const size_t first_new = state.outbox.size();
   for (const ClusterEvent& event : input.events) takeEvent(input, event);
+  followCrashes(input);
   followInstances(input);
   followHosts(input);
   for (const auto& [name, host] : input.cluster.hosts) followThresholds(input, *host);
@@ -178,6 +175,25 @@ void AlertLedger::takeEvent(const AlertInput& input, const ClusterEvent& event) 
          kind);
 }
 
+void AlertLedger::followCrashes(const AlertInput& input) {
+  const auto before = std::exchange(last_crash_, {});
+  for (const ClusterProblem& problem : input.problems) {
+    if (problem.kind == ProblemKind::kServiceDown) last_down_[problem.service] = input.now;
+    if (problem.kind != ProblemKind::kCrashing) continue;
+    const auto known = before.find(problem.id());
+    const bool is_same = known != before.end() && known->second.first == problem.count;
+    last_crash_[problem.id()] = is_same ? known->second : std::pair(problem.count, input.now);
+  }
+  std::erase_if(last_down_,
+                [&](const auto& one) { return input.now - one.second >= kStaysCriticalFor; });
+}
+
+// Crashes stay listed for minutes, and must not page again after the alert of their outage.
+bool AlertLedger::hasStoppedCrashing(const AlertInput& input, const ClusterProblem& problem) const {
+  return problem.kind == ProblemKind::kCrashing && !problem.instance_has_failed &&
+         input.now - last_crash_.at(problem.id()).second > kCrashIsNewsFor;
+}
+
 void AlertLedger::followInstances(const AlertInput& input) {
   for (const auto& [key, open] : state.open) {
     if (open.alert.service.empty() || open.instances.empty()) continue;
@@ -194,35 +210,46 @@ bool AlertLedger::hasPaged(const std::string& incident) const {
                              [&](const auto& one) { return one.second.incident == incident; });
 }
 
+bool AlertLedger::hasPaged(const std::string& service, ServingLevel at_least) const {
+  return std::ranges::any_of(kServingLevels, [&](ServingLevel level) {
+    return level >= at_least && hasPaged(servingIncident(service, level));
+  });
+}
+
 // The alert of an instance pages for the incident of its service, unless another alert has.
 AlertLedger::Condition AlertLedger::conditionOfInstance(const AlertInput& input,
                                                         const OpenAlert& open,
                                                         LeaderEvent event) const {
   const std::string& service = open.alert.service;
-  const bool is_critical = std::ranges::any_of(input.problems, [&](const ClusterProblem& one) {
-    return one.critical && one.service == service && one.isAboutServing();
-  });
+  const ServingLevel level = worstLevelOf(service, input.problems);
+  const bool is_critical = level != ServingLevel::kWarning;
   Condition condition{
       .event = event,
       .summary = open.alert.text,
       .pages_after = std::nullopt,
       .next = {firstStepForInstance(input, open.alert.host, open.instances.front())}};
-  const std::string incident = servingIncident(service, is_critical);
+  const std::string incident = servingIncident(service, level);
   const Millis delay =
       is_critical || event == LeaderEvent::kCrashLoop ? Millis(0) : kPageEventAfter;
   const bool has_cause = std::ranges::any_of(input.problems, [&](const ClusterProblem& one) {
     return one.service == service && one.blames_dependency && !one.alert;
   });
   const ClusterProblem* own = problemOfInstance(input, open.alert.host, open.instances.front());
-  const bool has_news = open.incident.empty() || (own != nullptr && own->critical);
-  if (has_news && !has_cause && !hasPaged(incident) && !hasPaged(servingIncident(service, true)) &&
-      input.now - open.alert.at >= delay && !isSilenced(input, open.alert)) {
+  // Once it has paged, it leaves the outage of its service to an alert of its own.
+  const bool has_news =
+      open.incident.empty() || (own != nullptr && own->critical && level != ServingLevel::kDown);
+  const bool outage_is_over = open.incident == servingIncident(service, ServingLevel::kDown) &&
+                              !last_down_.contains(service);
+  if (has_news && !has_cause && !hasPaged(service, level) && input.now - open.alert.at >= delay &&
+      !isSilenced(input, open.alert)) {
     condition.pages_after = Millis(0);
     condition.incident = incident;
-  } else if (!open.incident.empty() && !is_critical && !open.alert.critical) {
-    condition.incident = incident;  // a warning again, which must not hide the next outage
+  } else if (outage_is_over || (!open.incident.empty() && !is_critical && !open.alert.critical)) {
+    condition.incident = incident;  // a lesser one again, which must not hide the next outage
   }
-  condition.critical = is_critical && (condition.incident == incident || open.incident == incident);
+  const std::string& paged_for = condition.incident.empty() ? open.incident : condition.incident;
+  condition.critical = is_critical && !paged_for.empty() &&
+                       paged_for != servingIncident(service, ServingLevel::kWarning);
   return condition;
 }
 
@@ -236,28 +263,27 @@ void AlertLedger::followHosts(const AlertInput& input) {
   for (const ClusterProblem& problem : input.problems) {
     if (problem.kind != ProblemKind::kHost || !problem.alert) continue;
     const std::string key = "host-down/" + problem.host;
-    const size_t cause = std::min(problem.text.find(": "), problem.text.size());
-    std::string detail = problem.text.substr(cause);
+    std::string detail = problem.host_cause.empty() ? "" : ": " + problem.host_cause;
     for (const std::string& note : problem.notes) detail += "\n  " + note;
     const bool lasts = state.open.contains(key) && !state.open.at(key).ended;
-    const std::string variant = lasts ? state.open.at(key).variant : "";
-    const bool is_unanswered =
-        problem.has_unanswered || variant.find(kUnansweredVariant) != std::string::npos;
-    const bool has_failed = problem.failover_has_failed || (variant.ends_with(kFailoverFailed) &&
-                                                            awaitsFailover(input.cluster, problem));
+    const HostNews before = lasts ? state.open.at(key).news : HostNews();
+    // The alert is corrected once when a promised failover fails, and once more when it completes.
+    const HostNews news{problem.has_unanswered || before.has_unanswered,
+                        problem.failover_has_failed ||
+                            (before.failover_has_failed && awaitsFailover(input.cluster, problem))};
     raise(input, key,
           {.event = *problem.alert,
            .host = problem.host,
-           .summary = fmt::format("{} {}", problem.host, problem.text.substr(0, cause)),
+           .summary = fmt::format("{} {}", problem.host,
+                                  problem.host_state.empty() ? problem.text : problem.host_state),
            .detail = detail,
-           .variant = fmt::format("{}{}{}", hostStateName(*input.cluster.stateOf(problem.host)),
-                                  is_unanswered ? kUnansweredVariant : "",
-                                  has_failed ? kFailoverFailed : ""),
+           .variant = std::string(hostStateName(*input.cluster.stateOf(problem.host))),
            .instances =
                lasts ? std::vector<std::string>() : movableInstances(input.cluster, problem.host),
            .pages_after = problem.takes_service_down ? Millis(0) : kPageEventAfter,
            .critical = problem.critical,
-           .next = {problem.next.front()}});
+           .next = {problem.next.front()},
+           .news = news});
   }
 }
 
@@ -275,7 +301,7 @@ ClusterProblems AlertLedger::alertingProblems(const AlertInput& input) const {
     const auto has_own = [&](const char* event) {
       return held_.contains(fmt::format("{}/{}/{}", event, problem.host, instance));
     };
-    if (has_own("crash-loop") || has_own("unhealthy") ||
+    if (has_own("crash-loop") || has_own("unhealthy") || hasStoppedCrashing(input, problem) ||
         isSilenced(input, {.event = "problem", .host = problem.host, .service = problem.service}))
       problems.back().alert.reset();
   }
@@ -333,9 +359,13 @@ void AlertLedger::followProblems(const AlertInput& input) {
       held_.insert(key);
   }
   for (const auto& [name, problem] : incidents) {
-    if (problem == nullptr || hasPaged(name) ||
-        (problem->isAboutServing() && hasPaged(servingIncident(problem->service, true))))
-      continue;
+    if (problem == nullptr || hasPaged(name)) continue;
+    if (problem->isAboutServing()) {
+      const auto outage = incidents.find(servingIncident(problem->service, ServingLevel::kDown));
+      const bool outage_pages =
+          outage != incidents.end() && outage->second != nullptr && outage->second != problem;
+      if (outage_pages || hasPaged(problem->service, levelOf(*problem))) continue;
+    }
     const WallTime since = problem_since_[name] =
         before.contains(name) ? before.at(name) : input.now;
     if (input.now - since >= kProblemAlertAfter) raiseProblem(input, *problem);
@@ -409,7 +439,7 @@ void AlertLedger::followMembers(const AlertInput& input) {
         {.event = LeaderEvent::kQuorumAtRisk,
          .summary = "the registry's quorum is at risk",
          .detail = fmt::format(": without {}, one more lost member ends it", fmt::join(lost, ", ")),
-         .pages_after = kPageEventAfter,
+         .pages_after = std::nullopt,  // the problem of each lost member pages
          .next = {stepOf(Remedy::kSeeRegistry)}});
 }
 
@@ -491,9 +521,11 @@ void AlertLedger::raise(const AlertInput& input, const std::string& key,
   if (is_new && flaps_until_.contains(flapKeyOf(key, open))) open.stable_after = flapTimeOf(open);
   if (std::exchange(open.ended, std::nullopt) || is_new) open.instances = condition.instances;
   // A flapping host passes through its states again and again.
+  const bool differs = open.variant != condition.variant || open.news != condition.news;
+  open.variant = condition.variant;
+  open.news = condition.news;
   const bool has_changed =
-      std::exchange(open.variant, condition.variant) != condition.variant &&
-      (open.stable_after == Millis(0) || condition.event != LeaderEvent::kHostDown);
+      differs && (open.stable_after == Millis(0) || condition.event != LeaderEvent::kHostDown);
   const bool is_news = has_changed || turns_critical;
   std::vector<std::string> targets = targetsOf(input, open.alert, condition.event, &condition);
   const auto has_it = [&](const std::string& one) {
@@ -507,14 +539,35 @@ void AlertLedger::raise(const AlertInput& input, const std::string& key,
     return;
   }
   open.alert.text = condition.summary.substr(0, kLongestAlertText);
+  const OpenAlert before_rise = open;
+  if (turns_critical) ++open.alert.rises;
   Alert alert = open.alert;
   alert.text += condition.detail;
   if (turns_critical) alert.text += "\n  it has become critical";
   alert.text = withRemedyLines(alert.text, condition.next);
   open.message = alert.text.substr(0, kLongestAlertText);
   queue(alert, targets);
+  if (turns_critical) endKeyBeforeRise(input, before_rise);
   std::erase_if(targets, has_it);
   appendTo(open.notified, targets);
+}
+
+// PagerDuty gets a risen alert under a new key, so it needs the end of the old one.
+void AlertLedger::endKeyBeforeRise(const AlertInput& input, const OpenAlert& open) {
+  PendingAlert end{open.alert};
+  end.alert.resolved = true;
+  end.alert.at = input.now;
+  end.alert.lines.clear();
+  for (const LeaderAlert& rule : input.cluster.inventory->leader_alerts) {
+    const std::string target = targetKey(rule);
+    if (targetKind(rule, {}) != WebhookKind::kPagerDuty ||
+        std::ranges::count(open.notified, target) == 0 ||
+        std::ranges::count(end.targets, target) > 0)
+      continue;
+    end.targets.push_back(target);
+    if (open.accepted.contains(target)) end.holders.push_back(target);
+  }
+  if (!end.targets.empty()) state.outbox.push_back(std::move(end));
 }
 
 // The alert of an instance is queued by its event, before its severity is known.

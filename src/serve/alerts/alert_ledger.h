@@ -4,6 +4,7 @@
 #include <set>
 
 #include "serve/alerts/alert.h"
+#include "serve/alerts/incidents.h"
 #include "serve/core/problems.h"
 
 namespace cctl::serve {
@@ -46,6 +47,7 @@ class AlertLedger {
     bool critical = false;
     ops::Remedies next{};
     std::vector<std::string> lines{};  // none: those that the open alert has
+    HostNews news{};
   };
 
   void takeEvent(const AlertInput& input, const ClusterEvent& event);
@@ -59,6 +61,10 @@ class AlertLedger {
   void describeIncident(const std::string& key, const ClusterProblems& problems);
   void endQuorumAlertsOfOthers(const AlertInput& input);
   bool hasPaged(const std::string& incident) const;
+  bool hasPaged(const std::string& service, ServingLevel at_least) const;
+  void followCrashes(const AlertInput& input);
+  bool hasStoppedCrashing(const AlertInput& input, const ClusterProblem& problem) const;
+  void endKeyBeforeRise(const AlertInput& input, const OpenAlert& open);
   void reportFailovers(const AlertInput& input, OpenAlert& outage);
   void followThresholds(const AlertInput& input, const HostView& host);
   void followMembers(const AlertInput& input);
@@ -78,6 +84,9 @@ class AlertLedger {
   std::map<std::string, WallTime> problem_since_;  // by incident
   std::map<std::string, WallTime> flaps_until_;    // by incident, or else by the key of the alert
   std::map<std::string, WallTime> last_critical_;  // by the key of the alert
+  std::map<std::string, WallTime> last_down_;      // by service
+  // By the ID of a problem: its count of crashes, and when that last changed.
+  std::map<std::string, std::pair<int, WallTime>> last_crash_;
   std::optional<WallTime> without_quorum_since_;
   bool has_had_quorum_ = false;
   // When the texts of open alerts were last brought up to date. Each change costs a write.

@@ -29,6 +29,11 @@ Alert heartbeatAlert(const std::string& master, WallTime now) {
           .at = now};
 }
 
+bool namesSecret(const LeaderAlert& rule) {
+  const auto* webhook = std::get_if<WebhookTarget>(&rule.target);
+  return webhook != nullptr && !renderWebhook(*webhook, {});
+}
+
 }  // namespace
 
 AlertSender::AlertSender(ClusterAccess& cluster, MasterRuntime runtime, Deliver deliver)
@@ -157,6 +162,9 @@ bool AlertSender::store() {
 AlertQueue::Offer AlertSender::offerFor(AlertState& state, const LeaderAlert& rule,
                                         bool leads) const {
   const WallTime now = runtime_.clock->wall();
+  if (leads && rule.on.contains(LeaderEvent::kHeartbeat) &&
+      canAlertNobody(*cluster_.model().inventory(), state))
+    return {};  // the dead man's switch is the only way left to page
   if (leads && rule.on.contains(LeaderEvent::kHeartbeat))
     return {.repeated = {heartbeatAlert(cluster_.model().master().name, now)},
             .repeat_every = kAlertHeartbeatEvery};
@@ -199,8 +207,11 @@ void AlertSender::deliver(Source& source, Message message) {
   lock.unlock();
   std::vector<Alert> alerts = message.alerts;
   limitLinesFor(*message.inventory, rule, alerts);
-  const AlertDelivery delivery =
-      deliver_(rule, message.inventory->cluster, alerts, secrets, &stopping_);
+  AlertDelivery delivery = deliver_(rule, message.inventory->cluster, alerts, secrets, &stopping_);
+  if (!delivery.sent && secrets.empty() && namesSecret(rule))
+    delivery.sent = fail(Code::kNotFound,
+                         "no host of `serve.hosts` has the secret of this webhook; run 'clusterctl "
+                         "sync' where that secret can be read");
   if (stopping_.cancelled()) return;
   message.alerts.resize(delivery.count);
   lock.lock();

@@ -73,6 +73,12 @@ AlertDelivery postWebhook(const WebhookTarget& target, const std::string& cluste
   const Result<http::Response> response = http::Client(options).send(
       {"POST", post.url, headers, post.body}, Deadline::in(kDeliveryTimeout), cancel);
   if (!response) return {.sent = fail(response.error()), .count = post.count};
+  // Healthchecks.io answers a ping of an unknown check with status 200.
+  if (response->status / 100 == 2 && response->body.starts_with("OK (not found)"))
+    return {.sent = fail(Code::kFailed,
+                         "the receiver answered \"OK (not found)\": it has no check with this URL"),
+            .count = post.count,
+            .fault = AlertDelivery::Fault::kFailed};
   if (response->status / 100 == 2) return {.count = post.count};
   const std::string reason = refusalReason(response->body, *webhook, secrets);
   return {.sent = fail(Code::kFailed, "the receiver answered with status {}{}", response->status,
@@ -142,6 +148,16 @@ std::string targetKey(const LeaderAlert& rule) {
   if (const auto* email = std::get_if<EmailTarget>(&rule.target)) text = dumpJson(email->to);
   if (rule.on.contains(LeaderEvent::kHeartbeat)) text += " heartbeat";
   return sha256Hex(text).substr(0, 8);
+}
+
+bool canAlertNobody(const Inventory& inventory, const AlertState& state) {
+  bool has_target = false;
+  for (const LeaderAlert& rule : inventory.leader_alerts) {
+    if (rule.on.contains(LeaderEvent::kHeartbeat)) continue;
+    if (!state.failing.contains(targetKey(rule))) return false;
+    has_target = true;
+  }
+  return has_target;
 }
 
 std::string targetName(const LeaderAlert& rule) {

@@ -10,6 +10,8 @@ namespace cctl::serve {
 
 // Identifies the rule's target across masters and edits of the inventory.
 std::string targetKey(const LeaderAlert& rule);
+// Whether there are targets beside the heartbeats, and all of them fail.
+bool canAlertNobody(const Inventory& inventory, const AlertState& state);
 // For logs. It has no part of a URL, which may be a secret.
 std::string targetName(const LeaderAlert& rule);
 // The same for a master, whose copy of cluster.yaml has other lines. `rule` is in `inventory`.

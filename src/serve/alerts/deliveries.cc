@@ -86,8 +86,9 @@ std::map<std::string, WallTime> findSupersededIncidents(const AlertState& state,
   std::map<std::string, WallTime> incidents;
   for (const auto& [key, open] : state.open)
     if (open.alert.critical && open.accepted.contains(target) &&
-        open.incident == servingIncident(open.alert.service, true))
-      incidents.emplace(servingIncident(open.alert.service, false), open.alert.at);
+        (open.incident == servingIncident(open.alert.service, ServingLevel::kCritical) ||
+         open.incident == servingIncident(open.alert.service, ServingLevel::kDown)))
+      incidents.emplace(servingIncident(open.alert.service, ServingLevel::kWarning), open.alert.at);
   return incidents;
 }
 

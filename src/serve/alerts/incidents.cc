@@ -1,23 +1,39 @@
 #include "serve/alerts/incidents.h"
 
 #include <algorithm>
+#include <array>
 
 namespace cctl::serve {
 
-std::string servingIncident(const std::string& service, bool is_critical) {
-  return fmt::format("{} {}", service, is_critical ? "critical" : "warning");
+std::string servingIncident(const std::string& service, ServingLevel level) {
+  constexpr std::array<std::string_view, 3> kNames = {"warning", "critical", "down"};
+  return fmt::format("{} {}", service, kNames.at(static_cast<size_t>(level)));
+}
+
+ServingLevel levelOf(const ClusterProblem& problem) {
+  if (problem.kind == ProblemKind::kServiceDown) return ServingLevel::kDown;
+  return problem.critical ? ServingLevel::kCritical : ServingLevel::kWarning;
+}
+
+ServingLevel worstLevelOf(const std::string& service, const ClusterProblems& problems) {
+  ServingLevel worst = ServingLevel::kWarning;
+  for (const ClusterProblem& one : problems)
+    if (one.service == service && one.isAboutServing()) worst = std::max(worst, levelOf(one));
+  return worst;
 }
 
 std::string incidentOf(const ClusterProblem& problem) {
-  return problem.isAboutServing() ? servingIncident(problem.service, problem.critical)
+  return problem.isAboutServing() ? servingIncident(problem.service, levelOf(problem))
                                   : problem.id();
 }
 
 std::map<std::string, const ClusterProblem*> findIncidents(const ClusterProblems& problems) {
   std::map<std::string, const ClusterProblem*> incidents;
   for (const ClusterProblem& problem : problems) {
-    // A warning has not ended while something worse lasts.
-    if (problem.isAboutServing()) incidents.try_emplace(servingIncident(problem.service, false));
+    // An incident has not ended while something worse lasts.
+    for (const ServingLevel level : kServingLevels)
+      if (problem.isAboutServing() && level < levelOf(problem))
+        incidents.try_emplace(servingIncident(problem.service, level));
     const ClusterProblem*& first = incidents[incidentOf(problem)];
     if (first == nullptr && problem.alert) first = &problem;
   }
@@ -26,7 +42,9 @@ std::map<std::string, const ClusterProblem*> findIncidents(const ClusterProblems
 
 bool mayReturn(const std::string& incident, const ClusterProblems& problems) {
   return std::ranges::any_of(problems, [&](const ClusterProblem& one) {
-    return one.kind == ProblemKind::kCrashing && servingIncident(one.service, true) == incident;
+    return one.kind == ProblemKind::kCrashing &&
+           (servingIncident(one.service, ServingLevel::kCritical) == incident ||
+            servingIncident(one.service, ServingLevel::kDown) == incident);
   });
 }
 

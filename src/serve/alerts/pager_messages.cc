@@ -58,8 +58,10 @@ Json alertmanagerMessage(const std::string& cluster, std::span<const Alert> aler
 Json pagerDutyEvent(const std::string& cluster, const std::string& routing_key,
                     const Alert& alert) {
   // No master can store its alert of a lost quorum, so all use one key, which any can resolve.
-  const std::string key =
+  std::string key =
       fmt::format("{}/{}", cluster, alert.id.starts_with(kQuorumLost) ? kQuorumLost : alert.id);
+  // PagerDuty notifies nobody of a trigger under a key that is open.
+  if (alert.rises > 0) key += fmt::format("#{}", alert.rises);
   Json event = {{"routing_key", routing_key},
                 {"event_action", alert.resolved ? "resolve" : "trigger"},
                 {"dedup_key", key.size() <= kLongestDedupKey ? key : sha256Hex(key)}};

@@ -4,6 +4,8 @@
 #include <nlohmann/json.hpp>
 #include "model/core/utf8.h"
 
+#include "serve/core/expiries.h"
+
 namespace cctl::serve {
 
 std::string_view hostStateName(HostState state) {
@@ -136,6 +138,7 @@ void ClusterModel::write(const std::function<void()>& change) {
 }
 
 void ClusterModel::setInventory(std::shared_ptr<const Inventory> inventory) {
+  std::vector<Expiry> expiries = readExpiries(*inventory);
   write([&] {
     std::erase_if(current_.hosts, [&](const auto& one) { return !inventory->findHost(one.first); });
     for (const HostName& name : inventory->host_order) {
@@ -145,6 +148,7 @@ void ClusterModel::setInventory(std::shared_ptr<const Inventory> inventory) {
       current_.hosts.try_emplace(name, std::make_shared<const HostView>(std::move(view)));
     }
     current_.inventory = std::move(inventory);
+    current_.expiries = std::move(expiries);
   });
 }
 

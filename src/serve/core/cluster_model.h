@@ -119,11 +119,20 @@ struct AlertView {
   bool operator==(const AlertView&) const = default;
 };
 
+// Something that the inventory names, and that stops working at a known time.
+struct Expiry {
+  std::string what;  // "the certificate of serve.tls"
+  WallTime at{};
+  Millis notice{0};  // how long before that it is a problem
+  ops::NextStep renewal{};
+};
+
 // Immutable. An entry that did not change keeps its address from one snapshot to the next.
 struct ClusterSnapshot {
   uint64_t revision = 0;  // rises with every change; starts again with the process
   std::shared_ptr<const Inventory> inventory;
   MasterView master;
+  std::vector<Expiry> expiries;  // read with the inventory
   std::map<HostName, std::shared_ptr<const HostView>> hosts;
   std::map<ServiceName, std::shared_ptr<const ServiceView>> services;  // the deployed ones
   std::map<ServiceName, ops::TaskRun> first_task_runs;  // of tasks that are not deployed

@@ -2,6 +2,7 @@
 
 #include "model/config/master_service.h"
 #include "ops/queries/status_snapshots.h"
+#include "serve/core/expiries.h"
 
 namespace cctl::serve {
 namespace {
@@ -96,6 +97,7 @@ ClusterProblems problemsOf(const Observation& seen) {
   auto cluster = std::make_shared<ClusterSnapshot>();
   cluster->inventory = {std::shared_ptr<void>(), &seen.inventory};
   cluster->master = masterViewOf(seen);
+  cluster->expiries = readExpiries(seen.inventory);
   cluster->alerts = std::make_shared<const std::vector<AlertView>>(seen.alerts);
   cluster->ingress = std::make_shared<ops::IngressReport>(seen.wanted.ingress);
   cluster->obstacles = std::make_shared<ops::Obstacles>(seen.wanted.supervision.obstacles);

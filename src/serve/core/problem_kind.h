@@ -25,12 +25,14 @@ enum class ProblemKind {
   kCrashing,
   kCrowded,
   kBlocked,
+  kRegistration,
   kBackup,
   kBackupGap,
   kMissedRun,
   kRollout,
   kCanary,
   kCertificate,
+  kExpiry,
   kRoute,
   kErrors,
   kDifference,
@@ -38,11 +40,11 @@ enum class ProblemKind {
 };
 
 inline constexpr auto kProblemKindNames = std::to_array<std::string_view>(
-    {"no-quorum", "no-leader",  "locked-out", "undelivered", "brake",    "failover-paused",
-     "failover",  "inventory",  "host",       "disk",        "registry", "service-down",
-     "primary",   "instance",   "data",       "crashing",    "crowded",  "blocked",
-     "backup",    "backup-gap", "missed-run", "rollout",     "canary",   "certificate",
-     "route",     "errors",     "difference", "alert"});
+    {"no-quorum",    "no-leader", "locked-out", "undelivered", "brake",      "failover-paused",
+     "failover",     "inventory", "host",       "disk",        "registry",   "service-down",
+     "primary",      "instance",  "data",       "crashing",    "crowded",    "blocked",
+     "registration", "backup",    "backup-gap", "missed-run",  "rollout",    "canary",
+     "certificate",  "expiry",    "route",      "errors",      "difference", "alert"});
 static_assert(kProblemKindNames.size() == static_cast<size_t>(ProblemKind::kAlert) + 1);
 
 }  // namespace cctl::serve

@@ -9,6 +9,7 @@
 #include "ops/queries/outages.h"
 #include "ops/state/operator_state.h"
 #include "serve/core/causes.h"
+#include "serve/core/expiries.h"
 #include "serve/core/replica_sets.h"
 #include "serve/core/service_problems.h"
 #include "serve/core/witness_notes.h"
@@ -70,13 +71,17 @@ void addMasterProblems(const ClusterSnapshot& cluster, ClusterProblems& problems
         stepOf(Remedy::kValidate));
 }
 
-std::string outageText(const HostView& host) {
-  if (host.state == HostState::kShimDown && !host.detail.empty()) return host.detail;
-  const std::string what = host.state == HostState::kDown ? "is down"
-                           : host.state == HostState::kSuspect
-                               ? "is unreachable"
-                               : fmt::format("is unreachable ({})", hostStateName(host.state));
-  return host.detail.empty() ? what : what + ": " + host.detail;
+ClusterProblem problemOfOutage(const HostView& host) {
+  ClusterProblem problem{ProblemKind::kHost, host.state == HostState::kDown, host.detail,
+                         host.name.str()};
+  if (host.state == HostState::kShimDown && !host.detail.empty()) return problem;
+  problem.host_state = host.state == HostState::kDown ? "is down"
+                       : host.state == HostState::kSuspect
+                           ? "is unreachable"
+                           : fmt::format("is unreachable ({})", hostStateName(host.state));
+  problem.host_cause = host.detail;
+  problem.text = problem.host_state + (host.detail.empty() ? "" : ": " + host.detail);
+  return problem;
 }
 
 // Adds what the loss of the host means for the services that it has, or had.
@@ -118,10 +123,14 @@ void addAffected(const ClusterSummary& summary, const HostView& host, ClusterPro
   }
 }
 
+std::string diskName(const protocol::DiskUse& disk) {
+  return disk.path.empty() ? "the disk" : "the disk at " + disk.path;
+}
+
 std::string fullDisksText(const HostFigures& figures) {
   std::vector<std::string> texts;
   for (const protocol::DiskUse& disk : figures.nearlyFullDisks()) {
-    const std::string name = disk.path.empty() ? "the disk" : "the disk at " + disk.path;
+    const std::string name = diskName(disk);
     texts.push_back(
         disk.lacksBytes()
             ? fmt::format("{} is {}% full", name, protocol::percentUsed(disk.free, disk.total))
@@ -131,18 +140,28 @@ std::string fullDisksText(const HostFigures& figures) {
   return fmt::format("{}", fmt::join(texts, "; "));
 }
 
+// A full disk keeps the ID of its problem when it takes no more writes, and turns critical.
+void addDiskProblem(const HostView& host, const NextStep& examine, ClusterProblems& problems) {
+  ClusterProblem problem{.kind = ProblemKind::kDisk,
+                         .text = fullDisksText(host.figures),
+                         .host = host.name.str(),
+                         .since = host.disk_full_since,
+                         .next = {examine}};
+  for (const protocol::DiskUse& disk : host.figures.disks) {
+    if (disk.unwritable.empty()) continue;
+    problem.critical = true;
+    problem.text += fmt::format("{}{} cannot be written: {}", problem.text.empty() ? "" : "; ",
+                                diskName(disk), disk.unwritable);
+  }
+  if (!problem.text.empty()) problems.push_back(std::move(problem));
+}
+
 void addHostProblems(const ClusterSummary& summary, const HostView& host,
                      ClusterProblems& problems) {
   if (host.state == HostState::kConnecting) return;
   const NextStep examine = stepOf(Remedy::kExamineHost, host.name.str());
-  if (host.state == HostState::kUp) {
-    if (host.figures.isDiskFull())
-      problems.push_back({ProblemKind::kDisk, false, fullDisksText(host.figures), host.name.str(),
-                          "", std::nullopt, host.disk_full_since, std::vector{examine}});
-    return;
-  }
-  ClusterProblem problem{ProblemKind::kHost, host.state == HostState::kDown, outageText(host),
-                         host.name.str()};
+  if (host.state == HostState::kUp) return addDiskProblem(host, examine, problems);
+  ClusterProblem problem = problemOfOutage(host);
   if (host.since != WallTime{}) problem.since = host.since;
   problem.next = {examine};
   problem.alert = LeaderEvent::kHostDown;
@@ -169,7 +188,7 @@ void addMemberProblems(const ClusterSnapshot& cluster, ClusterProblems& problems
     const std::optional<HostState> state = cluster.stateOf(member);
     if (state.value_or(HostState::kUp) != HostState::kUp) continue;
     std::erase_if(problems, [name = member](const ClusterProblem& one) {
-      return one.kind == ProblemKind::kDisk && one.host == name;
+      return one.kind == ProblemKind::kDisk && one.host == name && !one.critical;
     });
     problems.push_back(
         {ProblemKind::kRegistry, false, "cannot serve as a member of the registry: " + fault.why,
@@ -276,6 +295,7 @@ ClusterProblems currentProblems(const ClusterSummary& summary) {
     problems.push_back({one.kind == "route" ? ProblemKind::kRoute : ProblemKind::kCertificate,
                         one.critical, one.text, one.host, one.service, std::nullopt, one.since,
                         one.next});
+  appendTo(problems, expiryProblems(cluster.expiries, summary.now));
   addOpenAlerts(cluster, problems);
   std::stable_partition(problems.begin(), problems.end(),
                         [](const ClusterProblem& problem) { return problem.critical; });

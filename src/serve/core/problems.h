@@ -36,6 +36,9 @@ struct ClusterProblem {
   bool takes_service_down = false;  // one that is no job has no other ready instance
   bool failover_has_failed = false;
   bool has_unanswered = false;  // an instance there answers no witness
+  // The two parts of the text of a host: "is down", and why. Empty if a shim's error is the text.
+  std::string host_state{};
+  std::string host_cause{};
 
   std::string event{};  // of the kind kAlert
   bool blames_dependency = false;

@@ -5,6 +5,7 @@
 #include "base/append.h"
 #include "base/text.h"
 #include "model/config/master_service.h"
+#include "model/core/consul_service.h"
 #include "model/core/lasting_paths.h"
 #include "model/core/node_set.h"
 #include "ops/data/storage_warnings.h"
@@ -124,6 +125,7 @@ class ServiceProblems {
     appendTo(found_, failoverProblemsOf(summary_, name_));
     addLayerDatabase();
     if (isMasterService(*summary_.snapshot->inventory, name_)) addLockedOut();
+    if (name_.str() == kConsulService) addRefusedRegistrations();
     if (hasLeftInventory() && !desired().isRetired())
       for (ClusterProblem& one : found_) adviseRemoval(one);
     for (ClusterProblem& one : found_)
@@ -463,6 +465,25 @@ class ServiceProblems {
                         std::string(row.host), name_.str(), std::nullopt, blocked.front().since,
                         std::vector{stepOf(Remedy::kListPorts, blocked.front().host)}});
     }
+  }
+
+  // The status text of an agent is its last refusal, until that name is accepted.
+  void addRefusedRegistrations() {
+    for (const InstanceRow& row : service_.instances)
+      if (row.condition == Condition::kReady && !row.status->status_text.empty())
+        found_.push_back({.kind = ProblemKind::kRegistration,
+                          .text = "has refused a registration: " + row.status->status_text,
+                          .host = std::string(row.host),
+                          .service = name_.str(),
+                          .index = row.index,
+                          .next = {readLogs(row.index), forgetRefusal(row.index)}});
+  }
+
+  NextStep forgetRefusal(int index) const {
+    NextStep step =
+        ops::commandStep("Clear the refusal", "restart " + InstanceId{name_, index}.text());
+    step.do_first = "correct the name in the program's settings, or in the manifest";
+    return step;
   }
 
   // One problem for all installed masters.

@@ -56,7 +56,7 @@ void WitnessRounds::onReply(int round, const HostName& witness, Tried tried,
   Testimony& testimony = found->second.witnesses[witness];
   if (tried == Tried::kInstance)
     testimony.result = result;
-  else if (result == EndpointResult::kPassed)
+  else if (result == EndpointResult::kPassed && tried != Tried::kOwnReplica)
     testimony.passed_replica = tried;
   else
     testimony.replica_is_as_slow = result == EndpointResult::kNoAnswer;

@@ -23,8 +23,9 @@ namespace cctl::serve {
 class WitnessRounds {
  public:
   enum class Finding { kNone, kAnswers, kUnverified, kLost };
-  // Whom a witness has tried. A replica of another version may have another check.
-  enum class Tried { kInstance, kReplica, kReplicaOfOtherVersion };
+  // Whom a witness has tried. A replica of another version may have another check. One on the
+  // witness's own host shows whether the service is slow, but nothing about firewalls.
+  enum class Tried { kInstance, kReplica, kReplicaOfOtherVersion, kOwnReplica };
 
   bool isDue(Millis now) const;
   // Returns the round's number. It ends with its last reply, or soon after the probes' timeout.

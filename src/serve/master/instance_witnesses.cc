@@ -12,14 +12,16 @@ using WitnessFinding = WitnessRounds::Finding;
 constexpr Millis kWitnessTickEvery{250};
 constexpr size_t kMostQuestionsPerTick = 600;
 
-std::vector<const Endpoint*> replicasOnThirdHosts(const ClusterSnapshot& cluster,
-                                                  const Endpoint& suspect,
-                                                  const HostName& witness) {
+// Those on third hosts, or else those on the witness's own.
+std::vector<const Endpoint*> replicasToCompare(const ClusterSnapshot& cluster,
+                                               const Endpoint& suspect, const HostName& witness) {
   std::vector<const Endpoint*> replicas;
   for (const Endpoint& one : cluster.services.at(suspect.instance.service)->endpoints.endpoints)
-    if (one.state == EndpointState::kReady && one.host != witness && one.host != suspect.host &&
+    if (one.state == EndpointState::kReady && one.host != suspect.host &&
         cluster.stateOf(one.host.str()) == HostState::kUp)
       replicas.push_back(&one);
+  const auto is_own = [&](const Endpoint* one) { return one->host == witness; };
+  if (!std::ranges::all_of(replicas, is_own)) std::erase_if(replicas, is_own);
   return replicas;
 }
 
@@ -103,13 +105,15 @@ std::vector<InstanceWitnesses::Question> InstanceWitnesses::beginRound(
     const Result<Session> witness = context_.sessions.find(name);
     if (!witness) continue;
     questions.push_back({suspect, *witness, Tried::kInstance, *request});
-    const auto replicas = replicasOnThirdHosts(cluster, suspect->endpoint, name);
+    const auto replicas = replicasToCompare(cluster, suspect->endpoint, name);
     if (replicas.empty()) continue;
     const Endpoint& replica = *replicas[suspect->turn++ % replicas.size()];
-    const bool is_alike = replica.version == suspect->endpoint.version;
+    const Tried tried = replica.host == name ? Tried::kOwnReplica
+                        : replica.version == suspect->endpoint.version
+                            ? Tried::kReplica
+                            : Tried::kReplicaOfOtherVersion;
     if (const auto control = suspect->check.requestFor(replica))
-      questions.push_back({suspect, *witness,
-                           is_alike ? Tried::kReplica : Tried::kReplicaOfOtherVersion, *control});
+      questions.push_back({suspect, *witness, tried, *control});
   }
   if (questions.empty()) return {};
   const int round =

@@ -9,8 +9,10 @@
 #include "shim/data/archive.h"
 #include "shim/data/lasting_files.h"
 #include "shim/data/volumes_mark.h"
+#include "shim/storage/mount_table.h"
 #include "shim/storage/presence.h"
 #include "shim/storage/staging.h"
+#include "shim/storage/write_test.h"
 
 namespace cctl::shim {
 namespace {
@@ -56,6 +58,9 @@ Result<protocol::DataInfo> inspectDataCopy(const std::string& root,
   addRoomForCopy(root, request.instance, to, info);
   const StorageRecord record = readStorageRecord(root, request.instance);
   info.is_noted = record.stateful;
+  info.unwritable = whyUnwritable(paths::instanceDir(root, service, index));
+  const std::string data = withoutLinks(paths::dataDir(root, service, index));
+  info.is_read_only = isOnReadOnlyDisk(data) && mountsBelow(readMountTable(), data).empty();
   info.is_unknown = record.backup.epoch == 0 && record.imported.empty();
   if (request.set_aside.empty()) info.storage = examineStorage(root, request.instance, request.use);
   const std::string instance = fmt::format("{}/{}", service, index);

@@ -6,9 +6,12 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <array>
 #include <cerrno>
 #include <charconv>
+#include <climits>
+#include <optional>
 
 #include "base/file.h"
 #include "base/version.h"
@@ -66,6 +69,33 @@ RunningShim publicFacts(const std::string& root) {
   return runs ? shim : RunningShim{};
 }
 
+// The lock of a shim that still runs, although somebody has removed the lock's file.
+std::optional<Fd> findRemovedLock(const std::string& root) {
+  const auto info = openFile(paths::shimInfo(root), O_RDONLY);
+  if (!info || exists(paths::shimLock(root))) return std::nullopt;
+  const RunningShim shim = factsIn(*info);
+  for (const int pid : {shim.anchor, shim.pid}) {
+    if (!commandLineOf(pid).starts_with("clusterctl-shim")) continue;
+    const std::string directory = fmt::format("/proc/{}/fd", pid);
+    for (const std::string& number : listDir(directory).value_or(std::vector<std::string>())) {
+      const std::string link = paths::join(directory, number);
+      std::string target(PATH_MAX, '\0');
+      target.resize(static_cast<size_t>(
+          std::max<ssize_t>(::readlink(link.c_str(), target.data(), target.size()), 0)));
+      if (!target.ends_with(paths::shimLock("") + " (deleted)")) continue;
+      auto lock = openFile(link, O_RDWR);
+      if (lock && factsIn(*lock).pid == shim.pid && ::lseek(lock->get(), 0, SEEK_SET) == 0)
+        return std::move(*lock);
+    }
+  }
+  return std::nullopt;
+}
+
+Result<Fd> openLock(const std::string& root, int flags) {
+  if (std::optional<Fd> removed = findRemovedLock(root)) return std::move(*removed);
+  return openFile(paths::shimLock(root), flags, 0600);
+}
+
 }  // namespace
 
 void tellFacts(const std::string& root, const Fd& lock, int anchor, const std::string& digest,
@@ -78,7 +108,7 @@ void tellFacts(const std::string& root, const Fd& lock, int anchor, const std::s
 }
 
 Result<Fd> lockRoot(const std::string& root, bool wait) {
-  CCTL_TRY(Fd fd, openFile(paths::shimLock(root), O_RDWR | O_CREAT, 0600));
+  CCTL_TRY(Fd fd, openLock(root, O_RDWR | O_CREAT));
   // Whoever only looks whether a shim runs holds the lock for an instant.
   for (int i = 0; i < 20; ++i) {
     if (::flock(fd.get(), LOCK_EX | LOCK_NB) == 0) return fd;
@@ -94,7 +124,7 @@ Result<Fd> lockRoot(const std::string& root, bool wait) {
 }
 
 RunningShim runningShimFacts(const std::string& root) {
-  const auto fd = openFile(paths::shimLock(root), O_RDONLY);
+  const auto fd = openLock(root, O_RDONLY);
   if (!fd) return exists(paths::shimLock(root)) ? publicFacts(root) : RunningShim{};
   if (::flock(fd->get(), LOCK_SH | LOCK_NB) == 0) return {};
   return factsIn(*fd);

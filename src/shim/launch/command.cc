@@ -5,11 +5,13 @@
 
 #include <array>
 #include <csignal>
+#include <set>
 
 #include "base/split.h"
 #include "shim/decide/reports.h"
 #include "shim/launch/tool_plans.h"
 #include "shim/os/child.h"
+#include "shim/os/proc.h"
 #include "shim/os/programs.h"
 
 namespace cctl::shim {
@@ -41,6 +43,21 @@ void tieToThisProcess(const PipeEnds& tether, int group) {
   }
 }
 
+// Kills the session that a command leads, because programs such as `timeout` make a process group
+// of their own. The command must not be reaped yet, so that its number is nobody else's.
+void killSession(int leader) {
+  constexpr int kMostPasses = 10;  // a process may fork during a pass
+  if (leader <= 0) return;
+  signalOwnGroup(leader, SIGKILL);
+  std::set<int> killed = {leader};
+  for (int pass = 0; pass < kMostPasses; ++pass) {
+    const size_t before = killed.size();
+    for (const int pid : allPids())
+      if (::getsid(pid) == leader && killed.insert(pid).second) ::kill(pid, SIGKILL);
+    if (killed.size() == before) return;
+  }
+}
+
 class HostCommand final : public Command {
  public:
   HostCommand(EventLoop& loop, const Launcher& launcher, const Result<Launch>& launch,
@@ -54,19 +71,22 @@ class HostCommand final : public Command {
     } else if (timeout) {
       timer_ = loop.after(*timeout, [this, timeout] {
         result_.timed_out_after = timeout;
-        signalOwnGroup(child_->pid(), SIGKILL);
+        killSession(child_->pid());
       });
     }
   }
 
   ~HostCommand() override {
-    if (child_ && tether_) child_->killGroup();
+    if (!child_ || !tether_) return;
+    killSession(child_->pid());
+    child_->killGroup();
   }
 
  private:
   Result<void> start(const Launcher& launcher, const Launch& launch, std::string_view input) {
     CCTL_TRY(const Fd in, input.empty() ? Result<Fd>(Fd()) : makeInputFile(input));
     CCTL_TRY(PipeEnds pipe, makePipe());
+    purpose_ = launch.purpose;
     if (rulesOf(launch.purpose).lifetime == Lifetime::kKilled) {
       CCTL_TRY(tether_, makePipe());
     }
@@ -99,7 +119,11 @@ class HostCommand final : public Command {
 
   void onExit(const protocol::ExitReport& exit, uint64_t start_ticks) {
     timer_.reset();
-    if (tether_ && exit.pid != 0) signalOwnGroup(exit.pid, SIGKILL);
+    // A reload that has ended by itself may have started a process that is meant to stay.
+    if (tether_ && purpose_ != Purpose::kReload)
+      killSession(exit.pid);
+    else if (tether_ && exit.pid != 0)
+      signalOwnGroup(exit.pid, SIGKILL);
     for (int reads = 0; reads < kFinalReads && readOutput();) ++reads;
     result_.exit = exit;
     result_.exit.start_ticks = start_ticks;
@@ -117,6 +141,7 @@ class HostCommand final : public Command {
   EventLoop& loop_;
   Done done_;
   const SteadyTime started_;
+  Purpose purpose_ = Purpose::kTool;
   CommandResult result_;
   std::optional<PipeEnds> tether_;  // for Lifetime::kKilled
   std::optional<Child> child_;

@@ -31,7 +31,7 @@ class Command {
   virtual ~Command() = default;
 };
 
-// At the timeout, the process group is killed. Without one, the caller needs its own deadline.
+// At the timeout, its session is killed. Without one, the caller needs its own deadline.
 std::unique_ptr<Command> startCommand(EventLoop& loop, const Launcher& launcher,
                                       const Result<Launch>& launch, std::optional<Millis> timeout,
                                       Command::Done done);

@@ -12,6 +12,7 @@
 #include "model/core/host_paths.h"
 #include "shim/storage/mount_table.h"
 #include "shim/storage/presence.h"
+#include "shim/storage/write_test.h"
 
 namespace cctl::shim {
 namespace {
@@ -33,8 +34,9 @@ struct statvfs figuresOf(const std::string& path) {
   return ::statvfs(path.c_str(), &figures) == 0 ? figures : decltype(figures){};
 }
 
-DiskUse diskUseOf(std::string point, const struct statvfs& figures) {
-  if ((figures.f_flag & ST_RDONLY) != 0 && !point.empty()) return {};  // nothing fills it
+// `takes_writes`: it has ROOT or a data directory. Others may be read-only on purpose.
+DiskUse diskUseOf(std::string point, const struct statvfs& figures, bool takes_writes = false) {
+  if ((figures.f_flag & ST_RDONLY) != 0 && !takes_writes) return {};  // nothing fills it
   return {std::move(point), uint64_t{figures.f_blocks} * figures.f_frsize,
           uint64_t{figures.f_bavail} * figures.f_frsize, figures.f_files, figures.f_favail};
 }
@@ -115,7 +117,8 @@ std::vector<DiskUse> StorageWatch::disks() {
   for (const auto& [ref, instance] : instances_)
     for (const StoragePlace& place : instance.record.places)
       if (place.in_use) points.insert(place.mount_point);
-  std::vector<DiskUse> disks{diskUseOf("", figuresOf(root_))};
+  std::vector<DiskUse> disks{diskUseOf("", figuresOf(root_), /*takes_writes=*/true)};
+  disks.front().unwritable = whyUnwritable(paths::shimDir(root_));
   std::set<std::string> devices;
   if (const MountEntry* own = findMount(table, mountIdOf(root_))) devices.insert(own->device);
   for (const MountEntry& mount : table) {
@@ -125,11 +128,35 @@ std::vector<DiskUse> StorageWatch::disks() {
     const bool may_hang = std::ranges::any_of(table, [&](const MountEntry& one) {
       return one.mayHang() && (one.point == mount.point || isBelow(mount.point, one.point));
     });
-    const auto use =
-        may_hang ? measureRemote(mount.point) : diskUseOf(mount.point, figuresOf(mount.point));
-    if (use && use->total > 0) disks.push_back(*use);
+    const std::string data = findDataOn(mount.point);
+    auto use = may_hang ? measureRemote(mount.point)
+                        : diskUseOf(mount.point, figuresOf(mount.point), !data.empty());
+    if (!use || use->total == 0) continue;
+    if (!data.empty()) use->unwritable = testWrite(mount.point, data);
+    disks.push_back(*use);
   }
   return disks;
+}
+
+// A data directory on that mount; empty if it has none.
+std::string StorageWatch::findDataOn(const std::string& point) const {
+  for (const auto& [ref, instance] : instances_)
+    if (const StoragePlaces& places = instance.record.places;
+        !places.empty() && places.front().in_use && places.front().mount_point == point)
+      return places.front().path;
+  return "";
+}
+
+// In a worker, because a write to a frozen file system blocks.
+std::string StorageWatch::testWrite(const std::string& point, const std::string& dir) {
+  WriteTest& test = write_tests_[point];
+  const auto work = [&]() -> Result<std::string> { return whyUnwritable(dir); };
+  const auto done = [&test](const Result<std::string>& why) {
+    test.worker.reset();
+    if (why) test.failure = *why;
+  };
+  if (!test.worker) test.worker.emplace(loop_, work, done, Worker::Options{});
+  return test.failure;
 }
 
 std::optional<DiskUse> StorageWatch::measureRemote(const std::string& point) {

@@ -25,7 +25,8 @@ class StorageWatch {
 
   std::string missingDisk(const protocol::InstanceRef& ref) const;
   // The file system of ROOT, and then the others that instances use. The figures of one that may
-  // hang come from a worker, and so are those of the previous call.
+  // hang come from a worker, and so are those of the previous call. The same holds for the
+  // test write to another disk than that of ROOT.
   std::vector<protocol::DiskUse> disks();
 
  private:
@@ -42,17 +43,25 @@ class StorageWatch {
     std::optional<Worker> worker;
   };
 
+  struct WriteTest {
+    std::string failure;
+    std::optional<Worker> worker;
+  };
+
   void schedule(const protocol::InstanceRef& ref);
   void refresh(const protocol::InstanceRef& ref);
   void onEntries();
   std::optional<protocol::DiskUse> measureRemote(const std::string& point);
+  std::string findDataOn(const std::string& point) const;
+  std::string testWrite(const std::string& point, const std::string& dir);
 
   EventLoop& loop_;
   const std::string root_;
   Fd inotify_;
   Watch watch_;
   std::map<protocol::InstanceRef, Instance> instances_;
-  std::map<std::string, RemoteDisk> remote_;  // by mount point
+  std::map<std::string, RemoteDisk> remote_;      // by mount point
+  std::map<std::string, WriteTest> write_tests_;  // the same
 };
 
 }  // namespace cctl::shim

@@ -168,6 +168,8 @@ class OutagePageTest(BrowserTest):
 import os, signal, socket, sys
 if os.path.exists("/etc/broken-" + os.environ["CLUSTERCTL_VERSION"]):
     sys.exit("broken")
+if os.path.exists("/etc/hang-" + os.environ["CLUSTERCTL_VERSION"]):
+    signal.pause()
 print("up on", socket.gethostname(), flush=True)
 notify = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
 notify.sendto(b"READY=1", os.environ["NOTIFY_SOCKET"].replace("@", "\\0", 1))
@@ -209,6 +211,21 @@ class HostDownPageTest(OutagePageTest):
         self.lose_host3()
         self.follow("say that a log lacks a host", "deploy", "roll back", "restart", "stop", "start",
                     "drain an instance", "scale", "migrate", "drain host3")
+
+
+class InstalledLeaderPageTest(OutagePageTest):
+    def test_a_canary_an_interrupt_and_the_loss_of_the_leader(self):
+        c = self.c
+        self.master.stop()
+        c.append("cluster.yaml", "serve: {listen: '0.0.0.0:8470', behind_proxy: true}\n")
+        c.edit("api", "observe: 0s", "observe: 0s, canary: 1")
+        c.run("apply", "--yes")
+        c.run("serve", "--install")
+        for host in 1, 2, 3:
+            c.bed.exec(host, "touch", "/etc/hang-3")
+        self.master.url = f"http://{c.bed.addr(1)}:8470"
+        self.follow("stop at a canary, and finish", "interrupt a deploy that hangs",
+                    "lose the leader during a deploy that hangs")
 
 
 class NothingServesPageTest(OutagePageTest):

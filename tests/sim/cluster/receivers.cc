@@ -39,7 +39,9 @@ bool isBesideCriticalAlert(const Json& open, const Json& all, const std::string&
   if (open.value("critical", false) || open.value("incident", "") != service + " warning")
     return false;
   return std::any_of(all.begin(), all.end(), [&](const Json& other) {
-    return other.value("critical", false) && other.value("incident", "") == service + " critical" &&
+    return other.value("critical", false) &&
+           (other.value("incident", "") == service + " critical" ||
+            other.value("incident", "") == service + " down") &&
            other.value("notified", std::set<std::string>()).contains(target);
   });
 }
@@ -73,7 +75,15 @@ void Receivers::accept(const std::string& name, const Json& message, bool is_ans
   };
   if (name == "pagerduty") {
     const std::string key = message.at("dedup_key");
-    return set(key.substr(key.find('/') + 1), message.at("event_action") == "trigger");
+    const std::string id = key.substr(key.find('/') + 1);
+    const bool is_trigger = message.at("event_action") == "trigger";
+    // The person on call has acknowledged each open key, so only a new one notifies.
+    if (is_trigger && receiver.open[id] != WallTime::max())
+      receiver.notified_as[id] = message.at("payload").at("severity");
+    else if (is_trigger && receiver.notified_as[id] != "critical" &&
+             dumpJson(message).find("has become critical") != std::string::npos)
+      cluster_.reportOnce(name, "this rise in severity notifies nobody: " + dumpJson(message));
+    return set(id, is_trigger);
   }
   if (name == "alertmanager") {
     for (const Json& alert : message)
@@ -135,6 +145,8 @@ Violations Receivers::findDisagreement() const {
       const auto notified = open.value("notified", std::set<std::string>());
       std::string id = open.at("alert").at("id");
       if (name == "alertmanager") id += open.value("critical", false) ? " critical" : " warning";
+      if (const int rises = open.at("alert").value("rises", 0); name == "pagerduty" && rises > 0)
+        id += fmt::format("#{}", rises);
       if (name != "chat" && isBesideCriticalAlert(open, state.at("open"), serve::targetKey(rule)))
         continue;
       if (notified.contains(serve::targetKey(rule))) wanted.insert(id);

@@ -40,8 +40,9 @@ class Receivers {
     Millis fails_until{0};
     Millis wants_pause_until{0};
     std::string paused_leader;
-    std::map<std::string, WallTime> open;          // until when, by ID and perhaps severity
-    std::map<std::string, std::string> last_read;  // of a chat, by ID
+    std::map<std::string, WallTime> open;            // until when, by ID and perhaps severity
+    std::map<std::string, std::string> last_read;    // of a chat, by ID
+    std::map<std::string, std::string> notified_as;  // of PagerDuty: the severity, by key
   };
   void accept(const std::string& name, const Json& message, bool is_answered);
   Violations findDisagreement() const;

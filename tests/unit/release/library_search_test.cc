@@ -33,6 +33,17 @@ TEST_CASE("library search: libraries inherit RPATH and LD_LIBRARY_PATH, but not 
   CHECK(missingWith("", true, "{{release_dir}}/x:/opt/v/lib64") == "");
 }
 
+TEST_CASE("library search: a library gets what its program has loaded, and another program not") {
+  ReleaseInfo release;
+  release.elf = {{"bin/app", "x86_64", "/ld.so", {"libv.so"}, "", "/opt/v"},
+                 {"bin/other", "x86_64", "/ld.so", {"libv.so"}, ""},
+                 {"lib/libown.so", "x86_64", "", {"libv.so"}, ""}};
+  release.elf[0].has_runpath = true;
+  const ReleaseInfo left = LibrarySearch(release, "").withoutFound(release, {"/opt/v/libv.so"});
+  CHECK(left.elf[1].needed.size() == 1);
+  CHECK(left.elf[2].needed.empty());
+}
+
 TEST_CASE("library search: the loader's tokens, links to the host, and templates") {
   CHECK(missingWith("/opt/v/${LIB}", false, "") == "");
   CHECK(missingWith("$ORIGIN/../vendor/lib64", false, "") == "");

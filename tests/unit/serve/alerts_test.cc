@@ -376,6 +376,78 @@ TEST_CASE_FIXTURE(AlertWorld, "alerts: an outage that comes and goes with crashe
   CHECK(messages == Messages{"problem"});
 }
 
+TEST_CASE_FIXTURE(AlertWorld, "alerts: an outage after a crash loop pages again") {
+  pageForProblems();
+  cluster.setState("web", 0, protocol::InstanceState::kFailed);
+  journal("crash-loop");
+  REQUIRE(after(20) == Messages{"crash-loop"});
+  cluster.setState("web", 1, protocol::InstanceState::kBackoff);
+  CHECK(after(20) == Messages{"problem"});
+  CHECK(sent.back().text.starts_with("web: 0 of 2"));
+}
+
+TEST_CASE_FIXTURE(AlertWorld, "alerts: a recovered service does not page for its old crashes") {
+  pageForProblems();
+  const auto crash = [&](int count, protocol::InstanceState state) {
+    for (const int index : {0, 1}) {
+      cluster.setState("web", index, state);
+      cluster.model().updateHost(HostName(fmt::format("host{}", index + 1)), [&](HostView& host) {
+        host.instances.front().crashes = {count, now};
+        host.instances.front().since = now;
+      });
+    }
+  };
+  crash(4, protocol::InstanceState::kBackoff);
+  REQUIRE(after(20) == Messages{"problem"});
+  crash(4, protocol::InstanceState::kReady);
+  CHECK(after(200) == Messages{"resolved problem"});
+  crash(5, protocol::InstanceState::kReady);
+  CHECK(after(20) == Messages{"problem"});
+}
+
+TEST_CASE_FIXTURE(AlertWorld, "alerts: one dead member of the registry pages once") {
+  pageForProblems();
+  changeMaster([](MasterView& master) {
+    master.registry_members = {HostName("host1"), HostName("host2"), HostName("host3")};
+  });
+  cluster.setHostState("host3", HostState::kDown);
+  CHECK(after(90) == Messages{"host-down"});
+}
+
+TEST_CASE_FIXTURE(AlertWorld, "alerts: PagerDuty gets a rise under a new key, and ends the old") {
+  Inventory inventory = *cluster.model().inventory();
+  inventory.leader_alerts.front() = {.on = {LeaderEvent::kProblem},
+                                     .target = WebhookTarget{.routing_key = {"key", {}}}};
+  cluster.model().setInventory(std::make_shared<const Inventory>(inventory));
+  after(1);
+  sent.clear();
+  cluster.setHostState("host2", HostState::kCutOff);
+  REQUIRE(after(40) == Messages{"host-down"});
+  cluster.changeService("web", [](ServiceView& web) { web.desired.placement.erase(0); });
+  REQUIRE(after(5) == Messages{"host-down", "resolved host-down"});
+  const auto key = [&](size_t i) { return pagerDutyEvent("prod", "key", sent.at(i))["dedup_key"]; };
+  CHECK(key(1) != key(0));
+  CHECK(key(2) == key(0));
+  changeLeader();
+  cluster.setHostState("host2", HostState::kUp);
+  REQUIRE(after(5) == Messages{"resolved host-down"});
+  CHECK(key(3) == key(1));
+}
+
+TEST_CASE("alerts: the heartbeat stops only while every other target fails") {
+  Inventory inventory;
+  inventory.leader_alerts = {{.on = {LeaderEvent::kHeartbeat}, .target = ExecTarget{{"/beat"}}}};
+  AlertState state;
+  CHECK_FALSE(canAlertNobody(inventory, state));
+  for (const char* program : {"/page", "/chat"})
+    inventory.leader_alerts.push_back(
+        {.on = {LeaderEvent::kProblem}, .target = ExecTarget{{program}}});
+  state.failing[targetKey(inventory.leader_alerts[1])] = {};
+  CHECK_FALSE(canAlertNobody(inventory, state));
+  state.failing[targetKey(inventory.leader_alerts[2])] = {};
+  CHECK(canAlertNobody(inventory, state));
+}
+
 TEST_CASE_FIXTURE(AlertWorld, "alerts: an unreachable host resolves none") {
   pageForProblems();
   cluster.setState("web", 0, protocol::InstanceState::kBackoff);

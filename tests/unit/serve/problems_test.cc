@@ -2,8 +2,10 @@
 
 #include <doctest/doctest.h>
 
+#include "model/core/consul_service.h"
 #include "serve/api/metrics.h"
 #include "serve/api/token_advice.h"
+#include "serve/core/expiries.h"
 #include "unit/serve/fake_cluster.h"
 
 namespace cctl::serve {
@@ -32,6 +34,33 @@ struct ThreeInstances {
 
   test::FakeCluster cluster{3};
 };
+
+TEST_CASE_FIXTURE(ThreeInstances, "a disk that cannot be written is a critical problem") {
+  cluster.model().updateHost(HostName("host2"), [](HostView& host) {
+    host.figures.disks = {{.total = 100, .free = 50, .unwritable = "Read-only file system"}};
+  });
+  CHECK(problems() == "!disk/host2// ");
+  CHECK(first().text == "the disk cannot be written: Read-only file system");
+}
+
+TEST_CASE_FIXTURE(ThreeInstances, "a registration that an agent has refused is a problem") {
+  Inventory inventory = *cluster.model().inventory();
+  inventory.services[ServiceName(kConsulService)].service = ServiceName(kConsulService);
+  cluster.model().setInventory(std::make_shared<const Inventory>(inventory));
+  cluster.deploy(kConsulService, 1);
+  REQUIRE(problems().empty());
+  cluster.model().updateHost(HostName("host1"), [](HostView& host) {
+    host.instances.back().status_text = "no service is named orders";
+  });
+  CHECK(problems() == "registration/host1/clusterctl-consul/0 ");
+}
+
+TEST_CASE("an expiry is a warning from its notice on, and critical once it has passed") {
+  const std::vector<Expiry> expiries = {{"a key", WallTime(Millis(1'000)), Millis(100)}};
+  CHECK(expiryProblems(expiries, WallTime(Millis(899))).empty());
+  CHECK_FALSE(expiryProblems(expiries, WallTime(Millis(900))).at(0).critical);
+  CHECK(expiryProblems(expiries, WallTime(Millis(1'000))).at(0).critical);
+}
 
 TEST_CASE_FIXTURE(ThreeInstances, "no primary, two, and a lapsed standby are problems") {
   const auto set = [&](const char* host, protocol::MemberStatus member) {

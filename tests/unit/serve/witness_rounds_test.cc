@@ -38,6 +38,9 @@ TEST_CASE("witnesses: a failure counts only if no firewall explains it") {
   CHECK(finding(kFailed, kPassed, Tried::kReplica) == Finding::kLost);
   CHECK(finding(kFailed, kFailed, Tried::kReplica) == Finding::kUnverified);
   CHECK(finding(kFailed, kPassed, Tried::kReplicaOfOtherVersion) == Finding::kUnverified);
+  CHECK(finding(kNoAnswer, kNoAnswer, Tried::kOwnReplica) == Finding::kUnverified);
+  CHECK(finding(kNoAnswer, kPassed, Tried::kOwnReplica) == Finding::kLost);
+  CHECK(finding(kNoConnection, kPassed, Tried::kOwnReplica) == Finding::kUnverified);
 }
 
 TEST_CASE("witnesses: a loss takes three rounds in a row, and one pass ends it") {

@@ -264,6 +264,18 @@ TEST_CASE("ssh_config: include files and host key settings") {
   CHECK(host.revoked_host_keys == home.path() + "/.ssh/revoked");
 }
 
+TEST_CASE("ssh_config: hosts share no answer if a line has quotes that only ssh reads") {
+  const Home home;
+  home.config("Host 'web1'\n  HostName 192.0.2.1\nHost 'web2'\n  HostName 192.0.2.2\n");
+  SshConfig config(home.path());
+  for (const std::string number : {"1", "2"}) {
+    SshTarget target;
+    target.name = target.address = "web" + number;
+    CHECK(config.resolve(target, Deadline::in(Millis(60'000)), nullptr).value().host_name ==
+          "192.0.2." + number);
+  }
+}
+
 TEST_CASE("ssh_config: addresses that ssh or a shell would read as something else") {
   const Home home;
   SshConfig config(home.path());

@@ -4,7 +4,7 @@ import uPlot from "uplot";
 
 import type { SeriesName, Usage } from "../api/types";
 import { now } from "../lib/clock";
-import { day, timeOfDay } from "../lib/format";
+import { day, tickText, timeOfDay } from "../lib/format";
 import { type ChartMark, withGaps } from "../lib/samples";
 import { useStore } from "../lib/store";
 import { theme } from "../lib/theme";
@@ -12,7 +12,6 @@ import type { ChartRange } from "./chart_range";
 
 const HEIGHT = 132;
 const HOUR_S = 3600;
-const DAY_S = 24 * HOUR_S;
 const TIME_STEPS = [60, 120, 300, 600, 900, 1800, ...[1, 2, 3, 6, 12, 24, 48].map((hours) => hours * HOUR_S)];
 const NEAR_MARK_PIXELS = 6;
 const SHORTEST_SPAN_S = 120;
@@ -34,13 +33,6 @@ export interface ChartSpec {
 function colorOf(element: HTMLElement, variable: string): string {
   element.style.color = `var(${variable})`;
   return getComputedStyle(element).color;
-}
-
-function tickText(time: number, step: number): string {
-  const date = new Date(time * 1000);
-  return step >= DAY_S || (step >= HOUR_S && date.getHours() === 0)
-    ? date.toLocaleDateString("en", { month: "short", day: "numeric" })
-    : timeOfDay(time * 1000).slice(0, 5);
 }
 
 function drawMarks(plot: uPlot, marks: ChartMark[], colors: { done: string; failed: string }): void {

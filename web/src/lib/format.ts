@@ -54,6 +54,14 @@ export function dayAndTime(time: string): string {
   return `${day(time)}, ${timeOfDay(time)}`;
 }
 
+/** Labels a time on an axis whose ticks are `step` apart. Both are in seconds. */
+export function tickText(time: number, step: number): string {
+  const date = new Date(time * 1000);
+  return step >= 86_400 || (step >= 3600 && date.getHours() === 0)
+    ? date.toLocaleDateString("en", { month: "short", day: "numeric" })
+    : timeOfDay(time * 1000).slice(0, 5);
+}
+
 export function signalName(signal: number): string {
   return SIGNALS[signal] ?? `signal ${signal}`;
 }

@@ -1,0 +1,101 @@
+#include "serve/core/expiries.h"
+
+#include <algorithm>
+#include <map>
+
+#include "base/file.h"
+#include "ops/acme/keys.h"
+#include "release/allowed_signers.h"
+#include "transport/ssh_config.h"
+
+namespace cctl::serve {
+namespace {
+
+// Something that lives for less than four times as long is due in the last quarter of its life.
+constexpr Millis kLongestExpiryNotice = std::chrono::days(30);
+
+Millis noticeFor(std::optional<WallTime> begin, WallTime end) {
+  if (!begin) return kLongestExpiryNotice;
+  return std::min(kLongestExpiryNotice, std::chrono::duration_cast<Millis>((end - *begin) / 4));
+}
+
+NextStep renewalStep(const std::string& do_first, const std::string& command) {
+  NextStep step = ops::commandStep("Renew", command);
+  step.do_first = do_first;
+  return step;
+}
+
+std::optional<Expiry> readCertificateExpiry(const std::string& key, const std::string& file,
+                                            const std::string& command) {
+  const auto validity =
+      readFile(ssh::expandTilde(file, ssh::homeDirectory())).and_then(ops::validityOfCertificate);
+  if (!validity) return std::nullopt;
+  return Expiry{"the certificate of " + key, validity->not_after,
+                noticeFor(validity->not_before, validity->not_after),
+                renewalStep("replace the certificate of " + key, command)};
+}
+
+std::optional<Expiry> readServeExpiry(const Inventory& inventory) {
+  if (!inventory.serve.tls) return std::nullopt;
+  return readCertificateExpiry("serve.tls", inventory.serve.tls->cert, "serve --install");
+}
+
+// A signer lasts as long as their last key. One who has left expires on purpose, so only the end
+// of the last `count` signers matters.
+std::optional<Expiry> readSignersExpiry(const SignOff& rule) {
+  const auto signers = release::loadAllowedSigners(rule.allowed_signers);
+  if (!signers) return std::nullopt;
+  std::map<std::string, std::pair<WallTime, std::optional<WallTime>>> by_principals;  // end, begin
+  for (const release::AllowedSigner& one : *signers) {
+    const std::pair validity(one.valid_before.value_or(WallTime::max()), one.valid_after);
+    // An authority can certify any number of people.
+    for (int person = 0; person < (one.authority ? rule.count : 1); ++person) {
+      auto& known = by_principals[fmt::format("{} {}", one.principals, person)];
+      known = std::max(known, validity);
+    }
+  }
+  std::vector<std::pair<WallTime, std::optional<WallTime>>> lasting;
+  for (const auto& [principals, validity] : by_principals) lasting.push_back(validity);
+  std::ranges::sort(lasting, std::greater<>());
+  if (rule.count < 1 || std::ssize(lasting) < rule.count) return std::nullopt;
+  const auto [end, begin] = lasting[static_cast<size_t>(rule.count - 1)];
+  if (end == WallTime::max()) return std::nullopt;
+  return Expiry{"a signer's key that sign_off cannot do without", end, noticeFor(begin, end),
+                renewalStep("add a newer key to sign_off.allowed_signers", "sync")};
+}
+
+}  // namespace
+
+std::vector<Expiry> readExpiries(const Inventory& inventory) {
+  std::vector<Expiry> expiries;
+  const auto add = [&](const std::optional<Expiry>& one) {
+    if (one) expiries.push_back(*one);
+  };
+  add(readServeExpiry(inventory));
+  if (inventory.registry_engine == RegistryEngine::kEtcd && !inventory.etcd->cert_file.empty())
+    add(readCertificateExpiry("the etcd client", inventory.etcd->cert_file, "sync"));
+  if (inventory.sign_off.required) add(readSignersExpiry(inventory.sign_off));
+  return expiries;
+}
+
+ClusterProblems expiryProblems(const std::vector<Expiry>& expiries, WallTime now) {
+  ClusterProblem problem{.kind = ProblemKind::kExpiry, .text = ""};
+  for (const Expiry& one : expiries) {
+    if (now < one.at - one.notice) continue;
+    problem.critical |= now >= one.at;
+    problem.text += fmt::format("{}{} {} at {}", problem.text.empty() ? "" : "; ", one.what,
+                                now < one.at ? "expires" : "expired", formatTime(one.at));
+    problem.next.push_back(one.renewal);
+  }
+  return problem.next.empty() ? ClusterProblems() : ClusterProblems{problem};
+}
+
+Result<void> checkServeCertificate(const Inventory& inventory, WallTime now) {
+  const std::optional<Expiry> expiry = readServeExpiry(inventory);
+  if (!expiry || now < expiry->at) return {};
+  return fail(Code::kBadInput,
+              "{} expired at {}, so no client would accept the masters; replace {}", expiry->what,
+              formatTime(expiry->at), inventory.serve.tls->cert);
+}
+
+}  // namespace cctl::serve
