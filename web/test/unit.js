@@ -1,5 +1,6 @@
 // Tests of the page's pure modules. tests/e2e/masters/test_dashboard.py runs them.
 import assert from "node:assert/strict";
+import process from "node:process";
 import { test } from "node:test";
 
 import { buildSync } from "esbuild";
@@ -37,8 +38,8 @@ test("the log buffer keeps only the newest lines", () => {
 });
 
 test("the log buffer shortens long lines and removes color codes", () => {
-  const lines = [logLine(1, "x".repeat(50_000)), logLine(2, "\x1b[1;31mred\x1b[0m")];
-  assert.deepEqual(textsAfterReconnect(lines, []), [`${"x".repeat(2000)}…`, "red"]);
+  const lines = [logLine(1, "x".repeat(100_000)), logLine(2, "\x1b[1;31mred\x1b[0m")];
+  assert.deepEqual(textsAfterReconnect(lines, []), [`${"x".repeat(65_536)}…`, "red"]);
 });
 
 test("a reconnect repeats no line, and keeps new lines with equal times", () => {
@@ -82,6 +83,16 @@ test("sizes and durations have readable units", () => {
   assert.deepEqual([-5, 59_999, 3_660_000, 90_000_000].map(lib.duration), ["0s", "59s", "1h 1m", "1d 1h"]);
 });
 
+test("a chart names the day at midnight, and has no gap when the clocks change", () => {
+  process.env.TZ = "Europe/Berlin";
+  const hoursFrom = (time) => [0, 1, 2, 3, 4].map((hours) => Date.parse(time) / 1000 + hours * 3600);
+  const ticksFrom = (time) => hoursFrom(time).map((tick) => lib.tickText(tick, 3600));
+  assert.deepEqual(ticksFrom("2026-03-28T22:00:00Z"), ["23:00", "Mar 29", "01:00", "03:00", "04:00"]);
+  assert.deepEqual(ticksFrom("2026-10-24T22:00:00Z"), ["Oct 25", "01:00", "02:00", "02:00", "03:00"]);
+  const change = Date.parse("2026-03-29T01:00:00Z") / 1000;
+  assert.equal(lib.withGaps({ time: [change - 15, change, change + 15], series: {} }).time.length, 3);
+});
+
 test("a setting reads as in a manifest", () => {
   assert.equal(lib.flowText({ hosts: ["a", "b"], count: 2, more: {} }), "{hosts: [a, b], count: 2, more: {}}");
 });
@@ -110,11 +121,16 @@ test("the silence of a problem covers it, and nothing of other hosts or services
   assert.equal(lib.matchersText(lib.matchersFor(problems[0])), "all alerts of web on a");
 });
 
-test("an operation that only skipped unreachable hosts went through", () => {
-  const skipped = { state: "failed", exit: 4, error: null, result: { services: [{ failures: [] }] } };
-  const lostMidway = { ...skipped, result: { services: [{ failures: [{ instance: "web/0", host: "a" }] }] } };
-  const operations = [skipped, lostMidway, { ...skipped, error: "a is unreachable" }, { ...skipped, exit: 2 }];
-  assert.deepEqual(operations.map(lib.wentThrough), [true, false, false, false]);
+test("a requested stop does not replace the last crash", () => {
+  const events = [{ kind: "exit", alert: "crash", exit: { signal: 11 } }, { kind: "exit", exit: { signal: 15 } }];
+  assert.equal(lib.lastCrashAmong(events).signal, 11);
+  assert.equal(lib.lastCrashAmong(events.slice(1)), undefined);
+});
+
+test("a search says whether it was cut", () => {
+  const lines = [logLine(1), logLine(2, "other", "web/1"), logLine(3), logLine(4)];
+  assert.deepEqual(lib.newestOfEach(lines, 2), { kept: lines.slice(1), isCut: true });
+  assert.deepEqual(lib.newestOfEach(lines, 3), { kept: lines, isCut: false });
 });
 
 test("a version is marked until a later rollout of it succeeds", () => {
