@@ -332,12 +332,11 @@ std::string appliedText(const ops::AppliedService& one) {
   if (error && error->code == Code::kCancelled && one.outcome.interrupted_as_before)
     return name + ": interrupted; all of it is as before\n";
   if (error)
-    return fmt::format(
-        "{}: {}{}\n", name,
-        error->code != Code::kRolledBack ? "did not finish: "
-        : one.outcome.failures.empty()   ? "not applied: "
-                                         : "failed and rolled back: ",
-        error->message);
+    return fmt::format("{}: {}{}\n", name,
+                       error->code != Code::kRolledBack ? "did not finish: "
+                       : one.outcome.failures.empty()   ? "not applied: "
+                                                        : "failed and rolled back: ",
+                       error->message);
   if (one.version.empty() && !one.gone)
     return fmt::format("{}: there is nothing to apply yet\n", one.service);
   std::string text =
@@ -454,8 +453,8 @@ int reportDryApply(Context& context, const ops::Proposal& plan) {
   return exit_code;
 }
 
-// One question names all that its answer accepts. A script goes back to a secret by naming the
-// service, so it is not asked about that.
+// One question names all that its answer accepts. A script goes back to a secret with --set, so
+// it is not asked about that.
 Result<void> confirmLosses(Context& context, const ops::Proposal& plan) {
   std::vector<std::string> losses;
   if (std::ranges::any_of(plan.services, &ops::ServicePlan::restores_secret) &&
@@ -479,6 +478,7 @@ Result<int> runApply(Context& context, PlanOptions options) {
   if (!saved.empty()) {
     CCTL_TRY(request.approved, ops::placementsOfSaved(saved));
   }
+  request.asks_at_terminal = ::isatty(STDIN_FILENO) == 1 && !context.globals().yes;
   if (!request.versions.empty()) context.foundAnew();
   CCTL_TRY(ops::Operation * operation, context.operationOnInventory());
   const auto verify = [&](const ops::Proposal& plan) {

@@ -268,8 +268,8 @@ NextStep withTodaysManifest(const Check& c) {
 void routesAreFree(Check& c) {
   if (c.wanted.isMove()) return;
   const auto stays = [&](const ServiceName& owner) {
-    return c.command.settings == CheckoutUse::kRestore ? c.command.spared.contains(owner)
-                                                       : !c.command.scope.contains(owner);
+    return isAboutWholeInventory(c.command.settings) ? c.command.spared.contains(owner)
+                                                     : !c.command.scope.contains(owner);
   };
   // Without --set, `apply` skips a service that is not deployed.
   const std::string apply =

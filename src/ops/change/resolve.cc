@@ -229,10 +229,29 @@ Result<NamedReleases> resolveNamedReleases(Operation& operation, const ApplyRequ
   return releases;
 }
 
+// A `--set` that names only deployed versions can have no other purpose than to force the files.
+static Result<CheckoutUse> chooseCheckoutUse(Operation& operation, const ApplyRequest& request) {
+  if (request.service) return CheckoutUse::kIfCurrent;
+  if (request.versions.empty())
+    return checkNotOutdated(operation, [](const std::string& name) { return name == kClusterFile; })
+        .map([] { return CheckoutUse::kRestore; })
+        .map_error([](Error error) {
+          error.message += "; to go back on purpose, add --set with a service and its version";
+          return error;
+        });
+  for (const auto& [name, version] : request.versions) {
+    const ServiceName process = operation.inventory().processesOf(name).front();
+    CCTL_TRY(const Desired desired, readDesired(operation.registers, process));
+    if (desired.version != version.str()) return CheckoutUse::kRestore;
+  }
+  return CheckoutUse::kForce;
+}
+
 Result<Wanted> resolve(Operation& operation, const ApplyRequest& request,
                        const NamedReleases& named) {
   const Inventory& inventory = operation.inventory();
-  Wanted wanted{.settings = request.service ? CheckoutUse::kIfCurrent : CheckoutUse::kRestore};
+  CCTL_TRY(const CheckoutUse settings, chooseCheckoutUse(operation, request));
+  Wanted wanted{.settings = settings};
   std::vector<ServiceName> services = deployOrder(inventory);
   CCTL_TRY(const std::vector<ServiceName> deployed, deployedServices(operation.registers));
   for (const ServiceName& service : deployed)
@@ -243,7 +262,6 @@ Result<Wanted> resolve(Operation& operation, const ApplyRequest& request,
     WantedService one = wantedFromInventory(operation, service, "apply", {request});
     one.is_of_apply = true;
     one.from_checkout = one.requires_dependencies = true;
-    one.may_restore_secrets = request.service.has_value();
     if (request.approved.contains(service)) one.approved = request.approved.at(service);
     if (inventory.findService(service) == nullptr) {
       one.goal = Goal::kRemove;
@@ -252,12 +270,12 @@ Result<Wanted> resolve(Operation& operation, const ApplyRequest& request,
     } else {
       CCTL_CHECK(chooseVersion(operation, request, named, one));
     }
+    one.yields_to_colleagues = !one.names_version;
+    one.may_restore_secrets = request.service && (one.names_version || request.asks_at_terminal);
     if (!wanted.spared.contains(service)) wanted.add(std::move(one));
   }
   if (wanted.services.empty() && request.service)
     CCTL_CHECK(inventory.service(request.service->str()));
-  if (hasNewFiles(operation, wanted.scope))
-    for (WantedService& one : wanted.services) one.yields_to_colleagues = !one.names_version;
   return wanted;
 }
 

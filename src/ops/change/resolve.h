@@ -23,7 +23,8 @@ struct ApplyRequest : ChangeOptions {
   std::optional<ServiceName> service{};       // nullopt: all of the inventory, and what has left it
   std::map<ServiceName, Version> versions{};  // of `--set`, by service, process or application
   ReleaseSources sources{};
-  Placements approved{};  // of a saved plan
+  Placements approved{};          // of a saved plan
+  bool asks_at_terminal = false;  // a person confirms what it would lose
 };
 // Before the registry is read, because fetching may take long. By process.
 using NamedReleases = std::map<ServiceName, ReleaseSource>;

@@ -51,12 +51,12 @@ Result<SecretValues> valuesInEffect(Operation& operation, const ServiceName& own
   return std::move(staged.secrets);
 }
 
-// Only `apply SERVICE` goes back to a replaced secret, and only if it asks for nothing else: no
-// edit or revert, no new secret, and no `--set`, which is the advice for a colleague's files.
+// `apply SERVICE` goes back to a replaced secret only if it asks for nothing else: no edit or
+// revert, no new secret and no other version. `--set` is also the advice for a colleague's files.
 bool asksForEarlierSecrets(Operation& operation, const WantedService& wanted,
-                           const SecretValues& local) {
+                           const Desired& desired, const SecretValues& local) {
   const Inventory& inventory = *wanted.inventory;
-  return wanted.may_restore_secrets && !wanted.yields_to_colleagues && !wanted.names_version &&
+  return wanted.may_restore_secrets && wanted.version.str() == desired.version &&
          !hasNewSecrets(operation, wanted.service, local) &&
          hasRecordedSettings(operation).value_or(false) &&
          std::ranges::all_of(inventory.processesOf(inventory.applicationOf(wanted.service)),
@@ -79,7 +79,7 @@ Result<SecretValues> keepRotatedSecrets(Operation& operation, const WantedServic
   for (const auto& [owner, values] : groups) {
     CCTL_TRY(const ChangesOfOthers replaced, findReplacedSecrets(operation, owner, values));
     if (replaced.empty()) continue;
-    if (asksForEarlierSecrets(operation, wanted, local)) return local;
+    if (asksForEarlierSecrets(operation, wanted, desired, local)) return local;
     CCTL_TRY(const SecretValues current, valuesInEffect(operation, owner, desired, setting));
     for (const auto& [name, change] : replaced) {
       if (!current.contains(name) && wanted.may_restore_secrets && wanted.names_version) continue;
@@ -92,8 +92,8 @@ Result<SecretValues> keepRotatedSecrets(Operation& operation, const WantedServic
       operation.checkout->has_yielded = true;
       operation.warnOnce(application.str(),
                          fmt::format("keeps the rotated secret {}, because yours lacks {}; "
-                                     "update it, or go back with 'clusterctl apply {}'",
-                                     name, change, application));
+                                     "update it, or go back with 'clusterctl apply {} --set {}={}'",
+                                     name, change, application, application, wanted.version));
     }
   }
   return local;
@@ -102,8 +102,8 @@ Result<SecretValues> keepRotatedSecrets(Operation& operation, const WantedServic
 std::string describeSecretsOfNewcomer(Operation& operation, const WantedService& wanted,
                                       const SecretValues& local) {
   const Identity& person = operation.identity;
-  if (local.empty() || !wanted.yields_to_colleagues || !wanted.manifest().build ||
-      !person.ci_job.empty() || !person.pipeline.empty())
+  if (local.empty() || !wanted.yields_to_colleagues || wanted.is_of_apply ||
+      !wanted.manifest().build || !person.ci_job.empty() || !person.pipeline.empty())
     return "";
   const ContentMemory memory =
       readContentMemory(operation.registers, wanted.service).value_or(ContentMemory());

@@ -69,7 +69,7 @@ struct WantedService {
   bool is_known_good = false;    // a spec that has run before
   bool keeps_variables = false;  // as they are deployed
   bool yields_to_colleagues = false;  // it must not undo a change that somebody else has made
-  bool may_restore_secrets = false;   // the operator has named the service to go back
+  bool may_restore_secrets = false;   // the operator has used --set, or will be asked
 
   // Set if a master deploys the cluster's settings in place of its own.
   struct Overruled {

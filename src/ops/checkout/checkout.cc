@@ -233,14 +233,19 @@ void warnOfUndone(const Operation& operation, const std::string& name,
   operation.warnOnce("", "applying this checkout undoes " + changeText(name, known));
 }
 
-void warnOfOutdated(const Operation& operation, const ContentHistories& kept) {
+void warnOfOutdated(Operation& operation, const ContentHistories& kept) {
   if (kept.empty() || !operation.reported->isNew("outdated checkout")) return;
   const auto& [name, known] = *kept.begin();
   operation.events.warning(
-      "", fmt::format("this checkout lacks {}{}, which the cluster keeps; update your checkout, or "
-                      "undo that with 'clusterctl sync'",
+      "", fmt::format("this checkout lacks {}{}, which the cluster keeps; update your checkout{}",
                       changeText(name, known),
-                      kept.size() > 1 ? fmt::format(", and {} more", kept.size() - 1) : ""));
+                      kept.size() > 1 ? fmt::format(", and {} more", kept.size() - 1) : "",
+                      mayUndo(operation, known) ? ", or undo that with 'clusterctl sync'" : ""));
+}
+
+// Whether a command with this use brings back the checkout's earlier version of the file.
+bool restores(Operation& operation, CheckoutUse use, const ContentHistory& known) {
+  return use == CheckoutUse::kForce || (use == CheckoutUse::kRestore && mayUndo(operation, known));
 }
 
 }  // namespace
@@ -279,7 +284,7 @@ Result<void> warnOfUndoing(Operation& operation, const ServiceName& service,
            findOutdated(operation, {}, filesOfCheckout(inventory), service));
   for (const auto& [name, known] : files) {
     const Manifest* manifest = inventory.findService(service);
-    if (own.contains(name) || (name == kClusterFile && use == CheckoutUse::kRestore))
+    if (own.contains(name) || (name == kClusterFile && restores(operation, use, known)))
       warnOfUndone(operation, name, known);
     else if (name == kClusterFile && manifest != nullptr &&
              (inventory.isGenerated(service) || !usedVariables(inventory, *manifest).empty()))
@@ -292,6 +297,16 @@ Result<void> warnOfUndoing(Operation& operation, const ServiceName& service,
   return {};
 }
 
+Result<void> checkNotOutdated(Operation& operation, const FileFilter& counts) {
+  for (const auto& [name, known] :
+       findOutdated(operation, {}, filesOfCheckout(operation.inventory()))
+           .value_or(ContentHistories()))
+    if (counts(name) && !mayUndo(operation, known))
+      return fail(Code::kStalePlan, "nothing was changed: this checkout lacks {}; {}",
+                  changeText(name, known), howToGetChange(operation, known));
+  return {};
+}
+
 bool checkoutApplies(Operation& operation, CheckoutUse use) {
   if (use == CheckoutUse::kNone || operation.inventory().is_partial) return false;
   if (const Result<void> committed = checkCommitted(operation); !committed) {
@@ -299,7 +314,7 @@ bool checkoutApplies(Operation& operation, CheckoutUse use) {
         "", "the cluster keeps its settings and variables: " + committed.error().message);
     return false;
   }
-  if (!hasCheckout(operation) || use == CheckoutUse::kRestore) return true;
+  if (!hasCheckout(operation) || use == CheckoutUse::kForce) return true;
   const Result<ContentHistories> outdated =
       findOutdated(operation, {}, filesOfCheckout(operation.inventory()));
   if (!outdated) {
@@ -308,8 +323,9 @@ bool checkoutApplies(Operation& operation, CheckoutUse use) {
     return false;
   }
   const auto file = outdated->find(kClusterFile);
-  if (file != outdated->end()) warnOfOutdated(operation, {*file});
-  return file == outdated->end();
+  if (file == outdated->end() || restores(operation, use, file->second)) return true;
+  warnOfOutdated(operation, {*file});
+  return false;
 }
 
 bool isLocalFileOutdated(Operation& operation, const std::string& name,
@@ -334,19 +350,22 @@ Result<std::set<std::string>> recordCheckout(Operation& operation, const Sent& s
   CheckoutFiles files = filesOfCheckout(operation.inventory());
   if (for_masters != nullptr) files.insert(for_masters->begin(), for_masters->end());
   // Without masters, an edit of a service takes effect only with its rollout.
-  const FileFilter is_sent = sentFiles(
-      operation.inventory(), for_masters != nullptr ? sent : Sent{.services = sent.services});
+  const FileFilter is_deployed = sentFiles(operation.inventory(), {.services = sent.services});
+  const FileFilter is_sent =
+      for_masters != nullptr ? sentFiles(operation.inventory(), sent) : is_deployed;
   ContentHistories outdated;
   ContentHistories kept;
   ContentHistories lacked;
   std::vector<std::string> changed;
   const auto select = [&](const DigestKey& key, const ContentMemory& memory,
                           ContentDigests& digests) {
+    const auto is_newer = [&](const std::string& name) {
+      return outdated.contains(name) && !restores(operation, sent.settings, outdated.at(name));
+    };
     const auto stays = [&](const auto& one) {
-      if (isServiceFile(one.first)) return !is_sent(one.first);
-      return sent.settings == CheckoutUse::kNone ||
-             (sent.settings == CheckoutUse::kIfCurrent &&
-              (outdated.contains(kClusterFile) || outdated.contains(one.first)));
+      if (isServiceFile(one.first))
+        return !is_sent(one.first) || (!is_deployed(one.first) && is_newer(one.first));
+      return sent.settings == CheckoutUse::kNone || is_newer(kClusterFile) || is_newer(one.first);
     };
     if (for_masters == nullptr)
       std::erase_if(digests,
@@ -375,7 +394,7 @@ Result<std::set<std::string>> recordCheckout(Operation& operation, const Sent& s
       names.insert(name);
     else
       warnOfUndone(operation, name, known);
-  if (sent.settings == CheckoutUse::kIfCurrent) warnOfOutdated(operation, lacked);
+  if (sent.settings != CheckoutUse::kNone) warnOfOutdated(operation, lacked);
   return names;
 }
 
@@ -414,7 +433,7 @@ Result<void> checkSecretsCurrent(Operation& operation, const ServiceName& servic
   const auto& [name, known] = *outdated.begin();
   return fail(Code::kRefused,
               "{0}: no reachable host keeps its secrets, and this checkout lacks {1}; update your "
-              "checkout, or undo that with 'clusterctl apply {0}'",
+              "checkout",
               service, changeText("secret " + name, known));
 }
 
@@ -469,19 +488,10 @@ Result<ChangesOfOthers> findReplacedFiles(Operation& operation, const Manifest& 
   }
   ChangesOfOthers changes;
   for (const auto& [name, known] : outdated)
-    if (used.contains(name) && !isOwnChange(operation, known))
+    if (used.contains(name) && !mayUndo(operation, known))
       changes[name] =
           fmt::format("{}; {}", changeText(name, known), howToGetChange(operation, known));
   return changes;
-}
-
-bool hasNewFiles(Operation& operation, const std::set<ServiceName>& services) {
-  const std::set<std::string> names = filesOfServices(operation.inventory(), services);
-  CheckoutFiles files = filesOfCheckout(operation.inventory());
-  std::erase_if(files, [&](const auto& one) {
-    return isServiceFile(one.first) && !names.contains(one.first);
-  });
-  return hasNewContent(operation, {}, files);
 }
 
 bool hasNewSecrets(Operation& operation, const ServiceName& service, const SecretValues& secrets) {
@@ -523,15 +533,20 @@ Result<ChangesOfOthers> findReplacedSecrets(Operation& operation, const ServiceN
 // Another job of the same pipeline counts as a colleague here, because it may have deployed a
 // branch.
 Result<std::string> findUnsharedManifest(Operation& operation, const ServiceName& service) {
-  if (!hasCheckout(operation) || !inventoryCommit(operation)) return "";
+  if (!hasCheckout(operation)) return "";
+  const Inventory& inventory = operation.inventory();
+  const bool has_history = inventoryCommit(operation) && !gitIsShallow(inventory, operation.cancel);
   CCTL_TRY(const ContentMemory memory, readContentMemory(operation.registers, {}));
   for (const auto& [file, known] : memory.entries) {
     const ServiceName owner(std::filesystem::path(file).stem().string());
-    if (file != manifestFileOf(owner) || known.digest.empty() ||
-        known.isByPerson(operation.identity) || operation.inventory().hasService(owner) ||
+    if (file != manifestFileOf(owner) || known.digest.empty() || inventory.hasService(owner) ||
         !(service.str() + "-").starts_with(owner.str() + "-"))
       continue;
-    if (gitHasNeverHad(operation.inventory(), file.substr(file.find('/') + 1), operation.cancel))
+    const bool is_own = mayUndo(operation, known);
+    if (has_history
+            ? !(is_own && known.isByPerson(operation.identity)) &&
+                  gitHasNeverHad(inventory, file.substr(file.find('/') + 1), operation.cancel)
+            : !is_own)
       return changeText(file, known);
   }
   return "";

@@ -5,7 +5,8 @@
 // content that was current once, and has been replaced since, is *superseded*.
 //
 // 1. Outside a rollout, the deployed spec wins (plan/targets.h).
-// 2. A superseded file or secret is restored only by a command that is about it, which says so.
+// 2. A colleague's change is undone only by `apply --set`. An operator's own change is also undone
+//    by a command that is about that file, which says so.
 // 3. The checkout's git history tells an outdated file from a revert (unseen_changes.h).
 // 4. A master has no checkout. Its bundle wins, unless the deployed settings are newer
 //    (settings_marks.h), or a CI job sends its own (job_settings.h).
@@ -31,8 +32,10 @@ bool isServiceFile(const std::string& name);
 enum class CheckoutUse {
   kNone,
   kIfCurrent,
-  kRestore,  // the command is about the whole inventory, so an earlier version comes back
+  kRestore,  // the command is about the whole inventory, so it may undo the operator's own change
+  kForce,    // and that of a colleague
 };
+inline bool isAboutWholeInventory(CheckoutUse use) { return use >= CheckoutUse::kRestore; }
 
 // The part of the operator's checkout that a command puts into effect.
 struct Sent {
@@ -55,6 +58,8 @@ void prefetchDigestKey(Operation& operation);
 [[nodiscard]] Result<void> warnOfUndoing(Operation& operation, const ServiceName& service,
                                          const SecretValues& secrets, CheckoutUse use);
 
+// kStalePlan if one of the files that `counts` selects lacks a change that it must not undo.
+[[nodiscard]] Result<void> checkNotOutdated(Operation& operation, const FileFilter& counts);
 // Whether the checkout's settings and variables may take effect: it is current or restored on
 // purpose, and committed if that is required. Otherwise it warns. The answer can change while a
 // command waits for a lock.
@@ -112,9 +117,7 @@ using ChangesOfOthers = std::map<std::string, std::string>;  // by the name of t
                                                           const ServiceName& service,
                                                           const SecretValues& secrets);
 
-// Whether cluster.yaml, a file of these services, or one of these values is new to the cluster. An
-// `apply` is then about that edit, and is no request to go back.
-bool hasNewFiles(Operation& operation, const std::set<ServiceName>& services);
+// Whether one of these values is new to the cluster.
 bool hasNewSecrets(Operation& operation, const ServiceName& service, const SecretValues& secrets);
 
 // Describes each secret of the service that has changed since the given time, and its variables if
@@ -122,8 +125,8 @@ bool hasNewSecrets(Operation& operation, const ServiceName& service, const Secre
 std::map<std::string, std::string> findChangedValues(Operation& operation,
                                                      const ServiceName& service, WallTime since);
 
-// Describes a colleague's deploy of the service from a manifest that this checkout's git history
-// has never had. Empty if there is none.
+// Describes a colleague's deploy of the service from a manifest that this checkout has never
+// had. Empty if there is none.
 [[nodiscard]] Result<std::string> findUnsharedManifest(Operation& operation,
                                                        const ServiceName& service);
 

@@ -101,6 +101,19 @@ bool gitContains(const Inventory& inventory, const std::string& commit, const Ca
              {"merge-base", "--is-ancestor", commit, "HEAD"});
 }
 
+bool gitIsBehind(const Inventory& inventory, const std::string& commit, const CancelToken* cancel) {
+  const Git git{resolvedPath(inventory.directory), cancel};
+  const auto precedes = [&](const std::string& earlier, const std::string& later) {
+    return git.run({"merge-base", "--is-ancestor", earlier, later}).has_value();
+  };
+  if (commit.empty() || commit.find_first_not_of("0123456789abcdef") != std::string::npos ||
+      git.run({"rev-parse", "--is-shallow-repository"}).value_or("") != "false\n" ||
+      precedes(commit, "HEAD"))
+    return false;
+  return !git.run({"cat-file", "-e", commit}) || precedes("HEAD", commit) ||
+         precedes(commit, "@{upstream}");
+}
+
 bool gitIsShallow(const Inventory& inventory, const CancelToken* cancel) {
   return Git{resolvedPath(inventory.directory), cancel}
              .run({"rev-parse", "--is-shallow-repository"})

@@ -20,6 +20,10 @@ namespace cctl::ops {
 // Whether HEAD is this commit or descends from it. False if git does not know it.
 bool gitContains(const Inventory& inventory, const std::string& commit, const CancelToken* cancel);
 
+// Whether git shows that the checkout has not caught up with this commit: a full clone lacks it, or
+// it follows HEAD or is part of the upstream branch, and HEAD does not contain it.
+bool gitIsBehind(const Inventory& inventory, const std::string& commit, const CancelToken* cancel);
+
 bool gitIsShallow(const Inventory& inventory, const CancelToken* cancel);
 
 // Whether no commit of the checkout has had `path`, which is relative to the inventory. False if

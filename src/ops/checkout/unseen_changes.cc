@@ -75,8 +75,7 @@ bool isProvenRevert(Operation& operation, const DigestKey& key, const std::strin
 bool hasDiverged(Operation& operation, const DigestKey& key, const std::string& name,
                  const ContentHistory& known) {
   const std::string person = known.by.substr(0, known.by.find(" ("));
-  if (known.digest.empty() || !name.starts_with(kInventoryFolder) ||
-      isOwnChange(operation, known) ||
+  if (known.digest.empty() || !name.starts_with(kInventoryFolder) || mayUndo(operation, known) ||
       (known.commit.empty() && person.ends_with("@" + operation.identity.machine)) ||
       !inventoryCommit(operation) || inventoryCommit(operation)->id == known.commit ||
       hasSeenChange(operation, name, known))
@@ -100,8 +99,16 @@ CheckoutFiles filesOfCheckout(const Inventory& inventory) {
   return files;
 }
 
-bool isOwnChange(const Operation& operation, const ContentHistory& known) {
-  return known.isByPerson(operation.identity) || known.isByPipeline(operation.identity);
+bool mayUndo(Operation& operation, const ContentHistory& known) {
+  if (known.isByPipeline(operation.identity)) return true;
+  if (!known.isByPerson(operation.identity)) return false;
+  const Result<GitCommit>& own = inventoryCommit(operation);
+  if (known.commit.empty() || !own || own->id == known.commit) return true;
+  CheckoutState& state = *operation.checkout;
+  const std::lock_guard lock(state.mutex);
+  const auto [answer, is_new] = state.is_behind.try_emplace(known.commit);
+  if (is_new) answer->second = gitIsBehind(operation.inventory(), known.commit, operation.cancel);
+  return !answer->second;
 }
 
 bool isNewContent(const ContentHistory& known, const std::string& digest) {

@@ -21,7 +21,9 @@ CheckoutFiles filesOfCheckout(const Inventory& inventory);
 // store.
 Node::Map sharedSettings(const Inventory& inventory);
 
-bool isOwnChange(const Operation& operation, const ContentHistory& known);
+// Whether this checkout may undo the change without being told to. That is so for a change by the
+// same pipeline, and for one by the same login unless git shows that the checkout is behind it.
+bool mayUndo(Operation& operation, const ContentHistory& known);
 bool isNewContent(const ContentHistory& known, const std::string& digest);
 
 // The recorded changes that the checkout lacks. `digests` are those of the checkout's files.

@@ -67,6 +67,7 @@ Result<void> checkBeforeFirstChange(Operation& operation, Draft& draft) {
 // processes.
 Sent sentWithoutWork(const Inventory& inventory, const ApplyRequest& request, Draft& draft) {
   Sent sent = request.service ? Sent() : wholeCheckout();
+  sent.settings = draft.wanted.settings;
   sent.services = draft.wanted.scope;
   // The masters keep the files of a spared service, and this checkout cannot name its templates.
   if (!draft.wanted.spared.empty()) {

@@ -59,6 +59,7 @@ struct CheckoutState {
   std::mutex mutex;                       // guards what follows
   std::map<std::string, std::string> digest_keys;  // by ID
   std::map<std::string, bool> ancestors;  // by commit: whether the checkout descends from it
+  std::map<std::string, bool> is_behind;  // see gitIsBehind()
   std::map<std::string, std::vector<GitCommit>> logs;              // by file
   std::map<std::string, std::map<std::string, std::string>> past;  // its files, by commit
 };

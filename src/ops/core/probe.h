@@ -13,6 +13,7 @@ struct HostReport {
   protocol::HostStatus status;
   std::vector<protocol::InstanceStatus> instances;
   std::string address{};  // to publish for the host; empty: unknown
+  std::string shim_version{};
 };
 
 // ask(host), and once more when its shim was killed, or gave way to a newer one, while it was

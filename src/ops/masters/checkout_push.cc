@@ -60,18 +60,23 @@ Result<void> updateRoutes(Operation& operation, const MasterRecord& record, Mast
 // A command records its files before it replaces the bundle, and reads the record of the files
 // after that of the bundle. So it either sees a colleague's change, or fails with kConflict.
 Result<Bundle> nextBundle(Operation& operation, const MasterRecord& record, const Bundle& current,
-                          const Sent& sent) {
+                          Sent sent) {
   const Inventory& inventory = operation.inventory();
-  BundleUpdate update{inventory, {}, sentFiles(inventory, sent), {}};
-  CCTL_TRY(MasterRoutes routes, routesOf(current));
   const bool sends_settings = checkoutApplies(operation, sent.settings);
+  // Each manifest would take the outdated variables along.
+  if (!sends_settings) sent.all_except.reset();
+  BundleUpdate update{inventory, {}, {}, {}};
+  update.is_sent = [&update, is_sent = sentFiles(inventory, sent)](const std::string& name) {
+    return is_sent(name) && !update.kept.contains(name);
+  };
+  CCTL_TRY(MasterRoutes routes, routesOf(current));
   if (sends_settings) CCTL_CHECK(updateRoutes(operation, record, routes));
   CCTL_TRY(update.own, makeBundle(inventory, routes, operation.cancel));
   Bundle local = localEntriesOf(update.own);
   // Other signers are recorded only once the guard has passed them. Otherwise an outdated file that
   // it withholds would count as the current one.
   Bundle signers;
-  if (sent.settings == CheckoutUse::kRestore && local.contains(kBundledSigners) &&
+  if (isAboutWholeInventory(sent.settings) && local.contains(kBundledSigners) &&
       current.contains(kBundledSigners) && local.at(kBundledSigners) != current.at(kBundledSigners))
     signers.insert(local.extract(kBundledSigners));
   CCTL_TRY(update.kept, recordCheckout(operation, sent, &local));

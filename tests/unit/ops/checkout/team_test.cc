@@ -7,6 +7,7 @@
 #include "ops/checkout/digest_keys.h"
 #include "ops/checkout/release_order.h"
 #include "ops/queries/status_snapshots.h"
+#include "ops/state/cluster_release.h"
 #include "ops/state/lock.h"
 #include "ops/state/lock_queue.h"
 #include "ops/state/superseded.h"
@@ -107,8 +108,18 @@ TEST_CASE("team: a deploy keeps a secret that somebody else has rotated, and app
   }
   REQUIRE(run(world, applyWith([](auto&) {}), other).done());
   CHECK(runningValue(world, "TOKEN") == "second-token");
-  REQUIRE(run(world, applyWith([](auto& request) { request.service = ServiceName("web"); }), other)
-              .done());
+  ops::ApplyRequest named;
+  named.service = ServiceName("web");
+  const Command apply_web = applyWith([&](ops::ApplyRequest& request) {
+    request.service = named.service;
+    request.versions = named.versions;
+    request.asks_at_terminal = named.asks_at_terminal;
+  });
+  REQUIRE(run(world, apply_web, other).done());
+  CHECK(runningValue(world, "TOKEN") == "second-token");
+  SUBCASE("with --set") { named.versions[ServiceName("web")] = Version("2"); }
+  SUBCASE("at a terminal") { named.asks_at_terminal = true; }
+  REQUIRE(run(world, apply_web, other).done());
   CHECK(runningValue(world, "TOKEN") == "first-token");
 }
 
@@ -266,21 +277,28 @@ TEST_CASE("team: an apply that brings an edit keeps a secret that somebody else 
   CHECK(runningValue(world, "TOKEN") == "second-token");
 }
 
-TEST_CASE("team: an apply of a revert keeps a secret that somebody else has rotated") {
+TEST_CASE("team: an outdated checkout wins only with --set") {
   for (const std::string file : {"services/web.yaml", "cluster.yaml"}) {
     World world = teamWorld();
-    const RunOptions reverted{.inventory = world.inventory(), .by_colleague = true};
+    const RunOptions old{.inventory = world.inventory(), .by_colleague = true};
     world.editFile(file, file == "cluster.yaml" ? "color: red" : "MODE: old",
                    file == "cluster.yaml" ? "color: blue" : "MODE: new");
     ::setenv("TEAM_TOKEN", "second-token", 1);
     mustRun(world, deploy("web", "1"));
     ::setenv("TEAM_TOKEN", "first-token", 1);
-    REQUIRE(run(world, sync(), reverted).done());
-    REQUIRE(
-        run(world, applyWith([](auto& request) { request.service = ServiceName("web"); }), reverted)
-            .done());
+    REQUIRE(run(world, sync(), old).done());
+    for (const Command& command : {applyWith([](auto&) {}), applyWith([](auto& request) {
+                                     request.service = ServiceName("web");
+                                   })})
+      CHECK(run(world, command, old).error.value().code == Code::kStalePlan);
+    CHECK(runningValue(world, "MODE") + runningValue(world, "COLOR") != "oldred");
+    const auto set = [](ops::ApplyRequest& request) {
+      request.versions[ServiceName("web")] = Version("1");
+    };
+    REQUIRE(run(world, applyWith(set), old).done());
     CHECK(runningValue(world, "MODE") + runningValue(world, "COLOR") == "oldred");
     CHECK(runningValue(world, "TOKEN") == "second-token");
+    CHECK(run(world, applyWith([](auto&) {}), old).done());
   }
 }
 
@@ -387,6 +405,8 @@ TEST_CASE("team: keep_releases spares what a rollback or a later deploy needs") 
   CHECK(hostedVersions(world) == "2345");
   CHECK_FALSE(run(world, deploy("web", "6-crash")).done());
   CHECK(hostedVersions(world) == "23456-crash");
+  CHECK_FALSE(run(world, deploy("web", "6b-crash")).done());
+  CHECK(hostedVersions(world) == "23456b-crash");
   mustRun(world, deploy("web", "7"));
   CHECK(hostedVersions(world) == "37");
   CHECK(world.desired("web").good.size() == 2);
@@ -398,6 +418,22 @@ TEST_CASE("team: keep_releases spares what a rollback or a later deploy needs") 
   const Outcome outcome = run(world, deploy("web", "8"));
   CHECK(outcome.done());
   CHECK(outcome.warned("were not pruned"));
+}
+
+TEST_CASE("team: ten releases stay by default, besides staged ones and those from before") {
+  World world = teamWorld();
+  mustRun(world,
+          {"upgrade", [](ops::Operation& operation) {
+             CHECK(operation.runtime().sleep(Millis(1'000), nullptr));
+             CHECK(ops::raiseClusterRelease(operation.registers, operation.runtime().wall()));
+             CHECK(operation.runtime().sleep(Millis(1'000), nullptr));
+             CHECK(ops::pushAhead(operation, World::release("web", "2"),
+                                  operation.inventory().host_order, false));
+             return Report();
+           }});
+  for (const char version : std::string("abcdefghijkl"))
+    mustRun(world, deploy("web", std::string(1, version)));
+  CHECK(hostedVersions(world) == "12cdefghijkl");
 }
 
 TEST_CASE("team: numbers, then commits, then earlier runs tell an older release") {
