@@ -29,6 +29,7 @@ struct PushRequest {
   std::string by{};        // who, for the journal; so in the next two that have it
   bool share = false;      // the service cannot write to its release, so it may share files
   std::string programs{};  // what its programs need of a host; the shim only keeps this text
+  std::vector<std::string> private_paths{};  // see model/core/private_paths.h
 };
 struct PushNeed {
   std::vector<uint32_t> files;  // indices into PushRequest::files; empty: all is here
@@ -71,8 +72,9 @@ struct ReleaseShowRequest {
 struct ReleaseContents {
   std::string digest;
   std::vector<ReleaseFile> files;
-  std::vector<std::string> signatures{};  // as SignaturesRequest brought them, not judged here
-  std::string programs{};                 // as in its PushRequest
+  std::vector<std::string> signatures{};     // as SignaturesRequest brought them, not judged here
+  std::string programs{};                    // as in its PushRequest
+  std::vector<std::string> private_paths{};  // likewise
 };
 // Keeps signature files beside an installed release, for whoever fetches it from here. Those that
 // are there stay. Reply Empty; kNotFound without the release.

@@ -108,6 +108,7 @@ Result<ReleaseInfo> releaseOf(const Json& json) {
   CCTL_TRY(release.files, listOf(json.at("files"), fileOf));
   CCTL_TRY(release.elf, listOf(json.at("elf"), elfOf));
   CCTL_TRY(release.scripts, listOf(json.at("scripts"), scriptOf));
+  release.private_paths = json.value("private", std::vector<std::string>());
   CCTL_CHECK(checkReleaseTree(release.files));
   release.digest = textOf(json, "digest");
   if (release.digest != releaseDigest(release.files))
@@ -118,10 +119,12 @@ Result<ReleaseInfo> releaseOf(const Json& json) {
 }  // namespace
 
 Json encodeRelease(const ReleaseInfo& release) {
-  return {{"format", kReleaseFormat},           {"service", release.service.str()},
-          {"version", release.version.str()},   {"digest", release.digest},
-          {"added", formatTime(release.added)}, {"files", listToJson(release.files)},
-          {"elf", listToJson(release.elf)},     {"scripts", listToJson(release.scripts)}};
+  Json json = {{"format", kReleaseFormat},           {"service", release.service.str()},
+               {"version", release.version.str()},   {"digest", release.digest},
+               {"added", formatTime(release.added)}, {"files", listToJson(release.files)},
+               {"elf", listToJson(release.elf)},     {"scripts", listToJson(release.scripts)}};
+  if (!release.private_paths.empty()) json["private"] = release.private_paths;
+  return json;
 }
 
 std::string releaseToJson(const ReleaseInfo& release) {

@@ -167,6 +167,8 @@ Result<Ingested> ingest(const std::string& path, const SourceTree& tree, const s
     ingested.warnings.clear();
     return ingested;
   }
+  ingested.release.private_paths = tree.private_paths;
+  std::ranges::sort(ingested.release.private_paths);
   const std::vector<std::string> more = releaseWarnings(ingested.release);
   ingested.warnings.insert(ingested.warnings.end(), more.begin(), more.end());
   return ingested;
@@ -344,7 +346,7 @@ SourcePatterns ReleaseStore::excludeFrom(const std::string& source, SourcePatter
 Result<AddOutcome> ReleaseStore::add(const ServiceName& service, const Version& version,
                                      const std::string& path, const AddOptions& options) const {
   CCTL_CHECK(checkApart(path, directory_));
-  CCTL_TRY(const SourceTree tree, scanSource(path, excludeFrom(path, options.patterns)));
+  CCTL_TRY(SourceTree tree, scanSource(path, excludeFrom(path, options.patterns)));
   if (options.check) CCTL_CHECK(options.check(tree));
   if (exists(releaseDirectory(service, version))) {
     CCTL_TRY(Ingested ours, ingest(path, tree, "", options.cancel));

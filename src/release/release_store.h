@@ -43,7 +43,8 @@ struct AddOptions {
   const CancelToken* cancel = nullptr;  // looked at between blocks of files
   bool dry_run = false;                 // says what it would add, and writes nothing
   SourcePatterns patterns{};
-  std::function<Result<void>(const SourceTree&)> check{};  // may refuse, before anything is copied
+  // May refuse, before anything is copied, and may mark more files as private.
+  std::function<Result<void>(SourceTree&)> check{};
 };
 
 struct AddOutcome {

@@ -1,7 +1,6 @@
 #include "release/secret_scan.h"
 
 #include <algorithm>
-#include <array>
 #include <cctype>
 #include <set>
 
@@ -13,13 +12,6 @@ namespace {
 
 constexpr uint64_t kLargestKeyFile = 32U << 10;
 constexpr size_t kShortestKeyLine = 40;
-
-bool isDotenvName(std::string_view path) {
-  constexpr std::array kSamples{".example", ".sample", ".template", ".dist"};
-  const std::string_view name = path.substr(path.rfind('/') + 1);
-  return (name.ends_with(".env") || name.starts_with(".env.")) &&
-         std::ranges::none_of(kSamples, [&](const char* end) { return name.ends_with(end); });
-}
 
 // PEM, also inside JSON. A program that only mentions the header has no base64 after it.
 bool hasPrivateKey(std::string_view text) {
@@ -83,9 +75,7 @@ Result<SecretScan> scanForSecrets(const SourceTree& tree,
     if (const auto known = reasons.find(content); known != reasons.end())
       scan.named.push_back({entry.path, known->second});
     else if (hasPrivateKey(content))
-      scan.suspected.push_back({entry.path, "contains a private key"});
-    else if (isDotenvName(entry.path))
-      scan.suspected.push_back({entry.path, "may contain secrets"});
+      scan.keys.push_back(entry.path);
   }
   return scan;
 }

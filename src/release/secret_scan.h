@@ -15,8 +15,8 @@ struct SecretFile {
 };
 
 struct SecretScan {
-  std::vector<SecretFile> named;      // have the content of a private file
-  std::vector<SecretFile> suspected;  // other .env files and private keys
+  std::vector<SecretFile> named;  // have the content of a private file
+  std::vector<std::string> keys;  // the paths of other files with a private key
 };
 
 // `private_files` has the inventory's key for each path. Comparing content also finds copies, as in

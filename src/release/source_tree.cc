@@ -34,7 +34,7 @@ class Scanner {
     struct stat info {};
     if (::stat(path.c_str(), &info) != 0) return failErrno(errno, path);
     if (S_ISDIR(info.st_mode)) {
-      CCTL_TRY(const size_t count, scanDirectory(path, "", 0));
+      CCTL_TRY(const size_t count, scanDirectory(path, "", 0, info.st_mode));
       if (count == 0 && problems_.empty()) return fail(Code::kBadInput, "{}: no file in it", path);
     } else {
       CCTL_CHECK(scanSingle(path, info));
@@ -65,7 +65,8 @@ class Scanner {
   }
 
   // How many files and links are in it, at any depth.
-  Result<size_t> scanDirectory(const std::string& source, const std::string& inside, size_t depth) {
+  Result<size_t> scanDirectory(const std::string& source, const std::string& inside, size_t depth,
+                               mode_t mode) {
     if (depth >= kMaxReleaseDepth)
       return fail(Code::kBadInput, "{}: more than {} directories deep", printable(source),
                   kMaxReleaseDepth);
@@ -73,14 +74,15 @@ class Scanner {
     size_t count = 0;
     for (const std::string& name : names) {
       const std::string path = inside.empty() ? name : paths::join(inside, name);
-      CCTL_TRY(const size_t more, scanEntry(paths::join(source, name), path, depth));
+      CCTL_TRY(const size_t more, scanEntry(paths::join(source, name), path, depth, mode));
       count += more;
     }
     if (count == 0 && !inside.empty() && problems_.empty()) noteEmpty(inside);
     return count;
   }
 
-  Result<size_t> scanEntry(const std::string& source, const std::string& path, size_t depth) {
+  Result<size_t> scanEntry(const std::string& source, const std::string& path, size_t depth,
+                           mode_t parent_mode) {
     struct stat info {};
     if (::lstat(source.c_str(), &info) != 0) return failErrno(errno, printable(source));
     if (std::ranges::any_of(tree_.patterns.exclude, [&](const std::string& pattern) {
@@ -97,7 +99,10 @@ class Scanner {
       tree_.warnings.push_back(fmt::format(
           "{} is part of the release, so the repository goes to every host; use --exclude .git",
           printable(path)));
-    if (S_ISDIR(info.st_mode)) return scanDirectory(source, path, depth + 1);
+    // A strict umask makes all files alike, and says nothing about any of them.
+    if ((info.st_mode & S_IROTH) == 0 && (parent_mode & ~info.st_mode & (S_IRGRP | S_IROTH)) != 0)
+      tree_.private_paths.push_back(path);
+    if (S_ISDIR(info.st_mode)) return scanDirectory(source, path, depth + 1, info.st_mode);
     addNode(source, path, info);
     if (tree_.files.size() > kMaxReleaseFiles)
       return fail(Code::kBadInput, "more than {} files: pack what belongs together into archives",

@@ -35,9 +35,10 @@ struct SourceFile {
 };
 
 struct SourceTree {
-  std::vector<SourceFile> files;      // sorted by path in the release
-  std::vector<std::string> warnings;  // one line each, for people
-  SourcePatterns patterns;            // that the scan applied
+  std::vector<SourceFile> files;             // sorted by path in the release
+  std::vector<std::string> warnings;         // one line each, for people
+  SourcePatterns patterns;                   // that the scan applied
+  std::vector<std::string> private_paths{};  // files and directories; see private_paths.h
 };
 
 // `path` a directory: its content. A regular file: bin/NAME when executable, else NAME (a jar).

@@ -123,9 +123,12 @@ class Unpacker {
     if (entry.kind != Kind::kFile || (entry.mode & (S_ISUID | S_ISGID)) != 0)
       return fail(Code::kBadInput,
                   "{} is a device, FIFO or set-ID file, which a release cannot contain", path);
-    CCTL_TRY(const Fd file,
-             openFile(paths::join(directory_, path), O_WRONLY | O_CREAT | O_EXCL | O_NOFOLLOW,
-                      (entry.mode & 0111) != 0 ? 0755 : 0644));
+    CCTL_TRY(const Fd file, openFile(paths::join(directory_, path),
+                                     O_WRONLY | O_CREAT | O_EXCL | O_NOFOLLOW, 0600));
+    // The scan of the unpacked files marks a private one.
+    const mode_t usual = (entry.mode & 0111) != 0 ? 0755 : 0644;
+    const bool is_private = (entry.mode & 0444) == 0400;
+    if (::fchmod(file.get(), is_private ? usual & 0700 : usual) != 0) return failErrno(errno, path);
     return copyFile(start, file);
   }
 

@@ -140,7 +140,7 @@ Result<release::AddOutcome> addRelease(Context& context, const release::ReleaseS
         "{2}' and add it with --unpack",
         name, service, version));
   }
-  const auto check = [&](const release::SourceTree& tree) {
+  const auto check = [&](release::SourceTree& tree) {
     const bool is_stored =
         exists(store.filesDirectory(service, version)) && !store.isReplaceable(service, version);
     return checkReleaseSecrets(context, tree, is_stored, options.is_built);

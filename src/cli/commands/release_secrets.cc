@@ -1,5 +1,6 @@
 #include "cli/commands/release_secrets.h"
 
+#include "base/append.h"
 #include "model/config/private_files.h"
 #include "model/core/image_layout.h"
 #include "release/secret_scan.h"
@@ -9,16 +10,14 @@
 namespace cctl::cli {
 namespace {
 
-std::string describeSecretFiles(const std::vector<release::SecretFile>& files, size_t most,
-                                bool is_built) {
+std::string describeSecretFiles(const std::vector<release::SecretFile>& files, bool is_built) {
   std::vector<std::string> findings;
   std::vector<std::string> options;
-  for (size_t i = 0; i < std::min(files.size(), most); ++i) {
-    findings.push_back(files[i].path + " " + files[i].reason);
-    options.insert(options.end(), {"--exclude", release::exactSourcePattern(files[i].path)});
+  for (const release::SecretFile& file : files) {
+    findings.push_back(file.path + " " + file.reason);
+    options.insert(options.end(), {"--exclude", release::exactSourcePattern(file.path)});
   }
-  if (files.size() > most) findings.push_back(fmt::format("and {} more", files.size() - most));
-  return fmt::format("every user of a host can read a release, and {}; {}",
+  return fmt::format("a release goes to many machines and stays there, and {}; {}",
                      fmt::join(findings, ", "),
                      is_built ? "keep such files out of git and of `build.output`"
                               : "use " + ssh::shellJoin(options));
@@ -33,16 +32,14 @@ std::map<std::string, std::string> privatePathsOf(const Inventory& inventory) {
 
 }  // namespace
 
-Result<void> checkReleaseSecrets(Context& context, const release::SourceTree& tree, bool is_stored,
+Result<void> checkReleaseSecrets(Context& context, release::SourceTree& tree, bool is_stored,
                                  bool is_built) {
-  constexpr size_t kMostSuspects = 5;  // libraries may bring many keys for their tests
   CCTL_TRY(const Inventory* inventory, context.inventory());
   CCTL_TRY(const release::SecretScan scan,
            release::scanForSecrets(tree, privatePathsOf(*inventory)));
-  if (!scan.suspected.empty())
-    context.progress().warning("", describeSecretFiles(scan.suspected, kMostSuspects, is_built));
+  appendTo(tree.private_paths, scan.keys);
   if (scan.named.empty()) return {};
-  const std::string text = describeSecretFiles(scan.named, scan.named.size(), is_built);
+  const std::string text = describeSecretFiles(scan.named, is_built);
   if (!is_stored) return fail(Code::kRefused, "nothing was added: {}", text);
   context.progress().warning("", text + " in the next version");
   return {};

@@ -8,7 +8,7 @@ namespace cctl::cli {
 
 // kRefused for a private file of the inventory, unless the version is stored already. Other
 // findings are warnings.
-[[nodiscard]] Result<void> checkReleaseSecrets(Context& context, const release::SourceTree& tree,
+[[nodiscard]] Result<void> checkReleaseSecrets(Context& context, release::SourceTree& tree,
                                                bool is_stored, bool is_built);
 
 // Looks only for the inventory's private files, because base images bring many sample keys.

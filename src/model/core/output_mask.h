@@ -18,6 +18,14 @@ class OutputMask {
 
   std::string apply(std::string_view text) const { return replacer_.apply(text); }
 
+  // Where to cut a longer text that starts with `start`, so that no secret is cut in two.
+  size_t safeCutOf(std::string_view start) const {
+    Replacer::Scan scan;
+    replacer_.feed(scan, start);
+    const size_t cut = start.size() - scan.held.size();
+    return cut > 0 ? cut : start.size();
+  }
+
   // For a stream: holds back an end that may be the start of a secret, until the next call.
   std::string feed(std::string_view bytes) { return replacer_.feed(stream_, bytes); }
   std::string finish() { return replacer_.finish(stream_); }

@@ -54,11 +54,12 @@ struct ScriptNeeds {
 struct ReleaseInfo {
   ServiceName service;
   Version version;
-  std::string digest;                  // of the whole: see the release layer
-  std::vector<FileEntry> files;        // sorted by path
-  std::vector<ElfNeeds> elf;           // of every ELF file, sorted by path
-  std::vector<ScriptNeeds> scripts{};  // of every script, sorted by path
-  WallTime added{};                    // when it came into the store
+  std::string digest;                        // of the whole: see the release layer
+  std::vector<FileEntry> files;              // sorted by path
+  std::vector<ElfNeeds> elf;                 // of every ELF file, sorted by path
+  std::vector<ScriptNeeds> scripts{};        // of every script, sorted by path
+  WallTime added{};                          // when it came into the store
+  std::vector<std::string> private_paths{};  // see private_paths.h; no digest covers them
 
   bool isStatic() const;                       // no ELF file needs a library or an interpreter
   std::set<std::string> ownLibraries() const;  // names of its files, in whatever directory

@@ -26,6 +26,7 @@ protocol::PushRequest encodePush(const Operation& operation, const ReleaseInfo& 
   request.service = info.service.str();
   request.version = info.version.str();
   request.digest = info.digest;
+  request.private_paths = info.private_paths;
   return request;
 }
 

@@ -134,7 +134,8 @@ Result<ReleaseSource> copyFromHosts(Operation& operation, const ServiceName& ser
                             hosts, now, true));
   const auto held =
       std::make_shared<std::pair<TempDir, release::ReleaseStore>>(std::move(directory), copy);
-  return signedOff(policyForDeployed(inventory, service), Store(held, &held->second), info, signatures, now)
+  return signedOff(policyForDeployed(inventory, service), Store(held, &held->second), info,
+                   signatures, now)
       .map(asReleaseOf(service));
 }
 
@@ -152,6 +153,7 @@ Result<ReleaseSource> releaseOnHosts(Operation& operation, const ServiceName& se
                                      .verify = !dry_run};
   CCTL_TRY(HostFileList list, fetchFileList(operation, offer, hosts, directory));
   info.files = std::move(list.files);
+  info.private_paths = std::move(list.private_paths);
   const bool knows_programs = imageArchitectureOf(info.files) != nullptr ||
                               release::readProgramsJson(list.programs, info).has_value();
   const Inventory& inventory = operation.inventory();
@@ -159,7 +161,8 @@ Result<ReleaseSource> releaseOnHosts(Operation& operation, const ServiceName& se
   CCTL_TRY(const Signatures signatures,
            gatherSignatures(operation, release::ReleaseStore(inventory.releases), info, service,
                             hosts, now, true));
-  CCTL_TRY(ReleaseSource source, signedOff(policyForDeployed(inventory, service), nullptr, info, signatures, now));
+  CCTL_TRY(ReleaseSource source,
+           signedOff(policyForDeployed(inventory, service), nullptr, info, signatures, now));
   source.open = [temporary, directory](const FileEntry& file) -> Result<Fd> {
     if (auto fd = openFile(paths::join(directory, file.path), O_RDONLY | O_NOFOLLOW)) return fd;
     return fail(Code::kFailed,
@@ -225,7 +228,8 @@ ServiceName storedName(const Inventory& inventory, const ServiceName& service,
 Result<ReleaseSource> loadRelease(const Inventory& inventory, const ServiceName& service,
                                   const Version& version, WallTime now) {
   if (hasNoRelease(inventory, service, version)) return noRelease(service);
-  if (isThisProgram(inventory, service, version)) return releaseOfProgram(service, kThisProgram, nullptr);
+  if (isThisProgram(inventory, service, version))
+    return releaseOfProgram(service, kThisProgram, nullptr);
   const auto store = std::make_shared<const release::ReleaseStore>(inventory.releases);
   CCTL_TRY(const ReleaseInfo info,
            loadExact(*store, storedName(inventory, service, version), version));
@@ -251,7 +255,8 @@ Result<ReleaseSource> bringRelease(Operation& operation, const ServiceName& serv
                                    AlteredCopy altered) {
   const Inventory& inventory = operation.inventory();
   if (hasNoRelease(inventory, service, version)) return noRelease(service);
-  if (isThisProgram(inventory, service, version)) return releaseOfProgram(service, kThisProgram, operation.cancel);
+  if (isThisProgram(inventory, service, version))
+    return releaseOfProgram(service, kThisProgram, operation.cancel);
   const WallTime now = SystemClock().wall();
   auto store = std::make_shared<const release::ReleaseStore>(inventory.releases);
   const ServiceName stored_as = storedName(inventory, service, version);
@@ -292,7 +297,8 @@ Result<ReleaseSource> bringRelease(Operation& operation, const ServiceName& serv
   }
   CCTL_TRY(const Signatures signatures,
            gatherSignatures(operation, *store, *info, service, hosts, now, dry_run));
-  return signedOff(policyForDeployed(inventory, service), store, *info, signatures, now).map(asReleaseOf(service));
+  return signedOff(policyForDeployed(inventory, service), store, *info, signatures, now)
+      .map(asReleaseOf(service));
 }
 
 Result<ReleaseSource> findRelease(Operation& operation, const ServiceName& service,
@@ -379,7 +385,8 @@ std::string signedOffText(const ReleaseSource& release) {
 
 std::string deployCommandFor(const Inventory& inventory, const ServiceName& service) {
   const Manifest* manifest = inventory.findService(service);
-  const bool needs_version = manifest == nullptr || (manifest->has_release && !manifest->build && !inventory.isConsulAgent(service));
+  const bool needs_version = manifest == nullptr || (manifest->has_release && !manifest->build &&
+                                                     !inventory.isConsulAgent(service));
   return fmt::format("clusterctl deploy {}{}", inventory.applicationOf(service),
                      needs_version ? " VERSION" : "");
 }

@@ -49,15 +49,16 @@ Result<void> checkList(const std::vector<protocol::ReleaseFile>& files, const st
 }
 
 // True when it has been fetched.
-Result<bool> fetchAll(Operation& operation, HostConnection& session, const ServiceName& service,
-                      const Version& version, const std::string& digest,
-                      const std::string& directory) {
+// Returns the private paths of the release.
+Result<std::vector<std::string>> fetchAll(Operation& operation, HostConnection& session,
+                                          const ServiceName& service, const Version& version,
+                                          const std::string& digest, const std::string& directory) {
   CCTL_TRY(HostConnection * host, operation.fleet.bulk(session));
   CCTL_TRY(auto contents, showRelease(*host, service, version, operation.cancel));
   CCTL_CHECK(checkList(contents.files, digest));
   CCTL_CHECK(downloadWholeRelease(operation, *host,
                                   {service, version, std::move(contents.files), directory}));
-  return true;
+  return std::move(contents.private_paths);
 }
 
 }  // namespace
@@ -140,13 +141,18 @@ Result<ReleaseInfo> fetchRelease(Operation& operation, const release::ReleaseSto
   CCTL_TRY(const TempDir temporary, TempDir::create("clusterctl-fetch"));
   const std::string directory = temporary.path() + "/release";
   operation.events.phase(fmt::format("fetching {} {} from a host that has it", service, version));
-  CCTL_CHECK(fromAny<bool>(operation, hosts, fmt::format("{} {}", service, version),
-                           [&](HostConnection& host) {
-                             return fetchAll(operation, host, service, version, digest, directory);
-                           }));
+  CCTL_TRY(const auto private_paths,
+           fromAny<std::vector<std::string>>(
+               operation, hosts, fmt::format("{} {}", service, version), [&](HostConnection& host) {
+                 return fetchAll(operation, host, service, version, digest, directory);
+               }));
+  const auto mark = [&](release::SourceTree& tree) {
+    tree.private_paths = private_paths;
+    return Result<void>();
+  };
   CCTL_TRY(release::AddOutcome added,
            store.add(stored_as.empty() ? service : stored_as, version, directory,
-                     {SystemClock().wall(), operation.cancel}));
+                     {.added = SystemClock().wall(), .cancel = operation.cancel, .check = mark}));
   if (added.release.digest != digest)
     return fail(Code::kCorrupt,
                 "{} {} was fetched, and is not what was deployed: remove it from {}", service,
@@ -174,7 +180,8 @@ Result<HostFileList> fetchFileList(Operation& operation, const protocol::OfferRe
       });
       CCTL_CHECK(downloadEachFile(operation, *host, {service, version, contents.files, directory}));
     }
-    return HostFileList{std::move(entries), std::move(contents.programs)};
+    return HostFileList{std::move(entries), std::move(contents.programs),
+                        std::move(contents.private_paths)};
   };
   return fromAny<HostFileList>(operation, hosts, fmt::format("{} {}", service, version), ask);
 }

@@ -52,6 +52,7 @@ std::vector<FileEntry> fileEntriesOf(const std::vector<protocol::ReleaseFile>& f
 struct HostFileList {
   std::vector<FileEntry> files;
   std::string programs;  // as in PushRequest; no digest covers it
+  std::vector<std::string> private_paths;
 };
 
 // The file list from the first host that has the offered release, checked against its digest. An

@@ -32,19 +32,22 @@ std::string installedText(const ReleaseInfo& info, const PushOutcome& pushed) {
 }
 
 // A write to a shared file would damage every version and process that has it. A container writes
-// to a layer of its own.
-bool mayShareFiles(const Manifest& manifest) {
-  return manifest.container || privilegeOf(manifest, {}).empty();
+// to a layer of its own. A rootless shim shares no files anyway.
+bool mayShareFiles(const Manifest& manifest, const std::vector<HostConnection*>& hosts) {
+  std::set<std::string> root_aliases;
+  for (const HostConnection* host : hosts)
+    root_aliases.insert(host->hello.root_aliases.begin(), host->hello.root_aliases.end());
+  return manifest.container || privilegeOf(manifest, root_aliases).empty();
 }
 
-protocol::OfferRequest offerOf(const Staging& staging) {
+protocol::OfferRequest offerOf(const Staging& staging, const std::vector<HostConnection*>& hosts) {
   const ReleaseInfo& info = staging.release.info;
   return {.service = info.service.str(),
           .version = info.version.str(),
           .digest = staging.release.isNone() ? "" : info.digest,
           .spec_digest = staging.spec.empty() ? "" : sha256Hex(staging.spec),
           .verify = !staging.verified,
-          .needs_own_copy = !staging.only_stores && !mayShareFiles(staging.manifest)};
+          .needs_own_copy = !staging.only_stores && !mayShareFiles(staging.manifest, hosts)};
 }
 
 // The host check must know the programs of a release.
@@ -62,13 +65,14 @@ class Stager {
   };
 
   // `release` is that of `staging`, or its downloaded copy.
-  Stager(Operation& operation, const Staging& staging, const ReleaseSource& release, size_t hosts)
+  Stager(Operation& operation, const Staging& staging, const ReleaseSource& release,
+         const std::vector<HostConnection*>& hosts)
       : operation_(operation),
         staging_(staging),
         info_(release.info),
         check_(info_, staging.manifest),
-        pusher_(operation, release, hosts, mayShareFiles(staging.manifest)),
-        offer_(offerOf(staging)) {
+        pusher_(operation, release, hosts.size(), mayShareFiles(staging.manifest, hosts)),
+        offer_(offerOf(staging, hosts)) {
     for (const std::string& text : staging.release.signatures)
       offer_.signatures.push_back(sha256Hex(text));
     offer_.fact_names = check_.factNames();
@@ -92,7 +96,7 @@ class Stager {
       return stageFiles(host).map([](const Staged& staged) { return staged.pushed; });
     };
     spread_ = spreadThroughLeader(operation_, staging_.release, hosts,
-                                  {held_by, upload, mayShareFiles(staging_.manifest)});
+                                  {held_by, upload, mayShareFiles(staging_.manifest, hosts)});
   }
 
   Result<Staged> stageFiles(HostConnection& host) const {
@@ -201,7 +205,7 @@ Result<std::optional<ReleaseSource>> downloadIfNeeded(Operation& operation, cons
                                                       bool dry_run) {
   const ReleaseSource& listed = staging.release;
   if (!listed.on_hosts) return std::nullopt;
-  protocol::OfferRequest offer = offerOf(staging);
+  protocol::OfferRequest offer = offerOf(staging, hosts);
   if (dry_run) offer.verify = false;
   const auto needs =
       forEachOf<bool>(operation.fleet, hosts, [&](HostConnection* host) -> Result<bool> {
@@ -232,7 +236,7 @@ std::vector<Result<PushOutcome>> stageOnEach(Operation& operation, const Staging
   const auto download = downloadIfNeeded(operation, staging, hosts);
   if (!download) return {hosts.size(), Result<PushOutcome>(fail(download.error()))};
   const std::optional<ReleaseSource>& whole = *download;
-  Stager stager(operation, staging, whole ? *whole : staging.release, hosts.size());
+  Stager stager(operation, staging, whole ? *whole : staging.release, hosts);
   stager.spread(hosts);
   return forEachOf<PushOutcome>(operation.fleet, hosts,
                                 [&](HostConnection* host) -> Result<PushOutcome> {
@@ -246,7 +250,7 @@ std::vector<Result<PushOutcome>> stageOnEach(Operation& operation, const Staging
 Result<void> stageRelease(Operation& operation, const Staging& staging,
                           const std::vector<HostConnection*>& hosts) {
   CCTL_TRY(const auto whole, downloadIfNeeded(operation, staging, hosts));
-  Stager stager(operation, staging, whole ? *whole : staging.release, hosts.size());
+  Stager stager(operation, staging, whole ? *whole : staging.release, hosts);
   stager.spread(hosts);
   const auto staged = forEachOf<Stager::Staged>(
       operation.fleet, hosts, [&](HostConnection* host) { return stager.stageFiles(*host); });

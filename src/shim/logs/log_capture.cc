@@ -162,6 +162,18 @@ bool LogCapture::moveSome(Stream& stream, bool to_the_end) {
   return true;
 }
 
+std::string_view LogCapture::startOf(std::string_view line, size_t most) {
+  if (line.size() <= most || secrets_ == nullptr) return line.substr(0, most);
+  for (const std::string& secret : *secrets_)
+    if (std::ranges::count(known_secrets_, secret) == 0) {
+      known_secrets_.push_back(secret);
+      mask_.reset();
+    }
+  if (known_secrets_.empty()) return line.substr(0, most);
+  if (!mask_) mask_.emplace(known_secrets_, kMaxLine);
+  return line.substr(0, mask_->safeCutOf(line.substr(0, most)));
+}
+
 // One time for all that came together.
 LogMover::Batch& LogCapture::stamp(char stream, std::string_view bytes, bool to_the_end) {
   LogMover::Batch& batch = mover_.batch();
@@ -180,8 +192,9 @@ LogMover::Batch& LogCapture::stamp(char stream, std::string_view bytes, bool to_
     const size_t newline = bytes.find('\n', at);
     const size_t end = std::min(newline, bytes.size());
     if (end - at > kMaxLine) {
-      add(bytes.substr(at, kMaxLine), at + kMaxLine);
-      at += kMaxLine;
+      const std::string_view part = startOf(bytes.substr(at, end - at), kMaxLine);
+      at += part.size();
+      add(part, at);
       continue;
     }
     if (newline == std::string_view::npos && !to_the_end) break;
@@ -220,7 +233,7 @@ void LogCapture::keepLast(std::string_view stamped) {
   while (!stamped.empty() && newest.size() < kLastLines) {
     stamped.remove_suffix(1);                      // the newline
     const size_t begin = stamped.rfind('\n') + 1;  // npos + 1 is 0
-    newest.emplace_front(stamped.substr(begin + kPrefix, kMaxLastLine));
+    newest.emplace_front(startOf(stamped.substr(begin + kPrefix), kMaxLastLine));
     stamped = stamped.substr(0, begin);
   }
   for (std::string& line : newest) last_lines_.push_back(std::move(line));

@@ -7,6 +7,7 @@
 #include <string_view>
 #include <vector>
 
+#include "model/core/output_mask.h"
 #include "shim/handover/fd_store.h"
 #include "shim/logs/log_file.h"
 #include "shim/logs/log_mover.h"
@@ -59,6 +60,13 @@ class LogCapture {
   const LogPipe& out() const { return streams_[0].pipe; }
   const LogPipe& err() const { return streams_[1].pipe; }
 
+  // No line is cut or split inside one of these, or one that they have had, so that readers can
+  // mask it. They must outlive this.
+  void keepWhole(const std::vector<std::string>& secrets) {
+    secrets_ = &secrets;
+    known_secrets_ = secrets;
+  }
+
   // A process begins: the last lines are its own from here on. `since`: of a process that was
   // adopted, whose lines are in the log already.
   void beginRun();
@@ -87,6 +95,7 @@ class LogCapture {
   LogMover::Batch& stamp(char stream, std::string_view bytes, bool to_the_end);
   void moveBatch(Stream& stream, const LogMover::Batch& batch);
   void keepLast(std::string_view stamped);
+  std::string_view startOf(std::string_view line, size_t most);
   void keepOwnLines();
   std::optional<WallTime> recallOwnLines(WallTime since);
 
@@ -100,6 +109,9 @@ class LogCapture {
   bool were_shared_ = false;  // the log, when own_lines_ was written
   bool skips_output_ = false;
   uint64_t writer_ = 0;
+  const std::vector<std::string>* secrets_ = nullptr;
+  std::vector<std::string> known_secrets_;
+  std::optional<OutputMask> mask_;  // of those; made for the first long line
   // Outlived by callbacks that are posted to the loop.
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
 };

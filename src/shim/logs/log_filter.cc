@@ -50,7 +50,8 @@ std::vector<std::string> LogFilter::feed(std::string_view bytes,
     mask_ = OutputMask(secrets);
   }
   partial_ += bytes;
-  if (partial_.size() > kLongestPartialLine && !partial_.ends_with('\n')) partial_ += '\n';
+  if (partial_.size() > kLongestPartialLine && !partial_.ends_with('\n'))
+    partial_.insert(mask_.safeCutOf(partial_), 1, '\n');
   std::vector<std::string> lines;
   std::string_view rest = partial_;
   for (size_t end = 0; !is_past_end_ && (end = rest.find('\n')) != std::string_view::npos;

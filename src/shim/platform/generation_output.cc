@@ -22,6 +22,7 @@ void GenerationOutput::capture(LogPipes pipes) {
       host_.loop, host_.mover, *log_, GenerationId::of(spec_).name(), std::move(pipes),
       paths::lastLinesFile(host_.root, spec_.service, spec_.index,
                            static_cast<uint64_t>(spec_.generation)));
+  capture_->keepWhole(spec_.secrets);
 }
 
 Result<Streams> GenerationOutput::open() {

@@ -17,6 +17,7 @@
 #include "shim/prepare/host_plans.h"
 #include "shim/releases/discarded.h"
 #include "shim/releases/generation_files.h"
+#include "shim/releases/private_files.h"
 #include "shim/storage/record.h"
 
 namespace cctl::shim {
@@ -94,6 +95,7 @@ class HostStorage final : public Storage {
   }
 
   Result<void> rewriteFiles(const GenerationSpec& spec) override {
+    CCTL_CHECK(grantPrivateFiles(host_.store, spec));
     return rewriteConfig(host_.root, spec);
   }
   void repairSpec(const GenerationId& id) override { mendSpec(host_.root, id.ref, id.generation); }

@@ -15,6 +15,7 @@
 #include "shim/releases/fingerprint.h"
 #include "shim/releases/generation_files.h"
 #include "shim/releases/image_root.h"
+#include "shim/releases/private_files.h"
 
 namespace cctl::shim {
 namespace {
@@ -142,7 +143,9 @@ std::string effectiveReleaseDir(const std::string& root, const protocol::Generat
 
 void ReleaseLinker::begin(const protocol::GenerationSpec& spec, const std::string& files_dir,
                           Done done) {
-  if (spec.shared.empty() && !spec.container) return done({});
+  if (const Result<void> granted = grantPrivateFiles(host_.store, spec);
+      !granted || (spec.shared.empty() && !spec.container))
+    return done(granted);
   const auto plan = planLinks(host_, spec, files_dir);
   if (!plan) return done(fail(plan.error()));
   const ReleaseManifest& release = *plan->release;

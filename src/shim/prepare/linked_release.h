@@ -20,8 +20,9 @@ namespace cctl::shim {
 std::string effectiveReleaseDir(const std::string& root, const protocol::GenerationSpec& spec,
                                 const std::string& files_dir = {});
 
-// Creates or repairs a linked tree, and creates the missing shared directories. A release with many
-// files is linked in a child process. Destroying this object cancels the work.
+// Gives the service its private files, creates or repairs a linked tree, and creates the missing
+// shared directories. A release with many files is linked in a child process. Destroying this
+// object cancels the work.
 class ReleaseLinker {
  public:
   using Done = std::function<void(Result<void>)>;

@@ -14,6 +14,7 @@
 #include "shim/image/image_mount.h"
 #include "shim/releases/fingerprint.h"
 #include "shim/releases/image_content.h"
+#include "shim/releases/private_files.h"
 
 namespace cctl::shim {
 namespace {
@@ -30,6 +31,11 @@ bool openForWriting(int fd) {
   if (::fcntl(fd, F_SETLEASE, F_RDLCK) != 0) return errno == EAGAIN;
   ::fcntl(fd, F_SETLEASE, F_UNLCK);
   return false;
+}
+
+std::string describePermissions(const struct stat& info) {
+  return fmt::format("permissions are {:04o}, which is less than was installed",
+                     info.st_mode & 07777);
 }
 
 bool isCompiled(const std::string& path) {
@@ -72,10 +78,9 @@ void FileCheck::open() {
     problem_ = errno == ENOENT ? "missing" : failErrno(errno, "cannot be read").value().message;
   } else if (::fstat(fd_.get(), &info_) != 0 || !S_ISREG(info_.st_mode)) {
     problem_ = "not a regular file";
-  } else if (const mode_t installed = file_.executable ? 0555 : 0444;
+  } else if (const mode_t installed = installedMode(file_, /*is_private=*/true);
              !of_image_ && (info_.st_mode & installed) != installed) {
-    problem_ =
-        fmt::format("permissions are {:04o}, {:04o} installed", info_.st_mode & 07777, installed);
+    problem_ = describePermissions(info_);
   } else if (static_cast<uint64_t>(info_.st_size) != file_.size) {
     problem_ = fmt::format("content differs ({} bytes, {} installed)", info_.st_size, file_.size);
   } else if (openForWriting(fd_.get())) {
@@ -196,10 +201,14 @@ bool ReleaseCheck::step(size_t budget) {
         current_.emplace(manifest_->locate(dir_, file.path), file, cache_, manifest_->isImage());
       if (is_unchanged_) current_->skipHashing();
       if (!current_->step(budget)) return false;
-      if (current_->problem().empty())
-        checkStandIn(file);
-      else
+      const mode_t public_mode = installedMode(file, /*is_private=*/false);
+      if (!current_->problem().empty())
         differences_.push_back({file.path, current_->problem()});
+      else if ((current_->info().st_mode & public_mode) != public_mode && !manifest_->isImage() &&
+               !manifest_->isPrivate(file))
+        differences_.push_back({file.path, describePermissions(current_->info())});
+      else
+        checkStandIn(file);
       current_.reset();
     }
     ++next_;

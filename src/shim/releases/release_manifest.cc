@@ -8,6 +8,7 @@
 #include "model/core/host_paths.h"
 #include "model/core/image_layout.h"
 #include "model/core/names.h"
+#include "model/core/private_paths.h"
 #include "protocol/file_list.h"
 
 namespace cctl::shim {
@@ -118,6 +119,10 @@ Result<void> checkWhole(const ReleaseManifest& manifest) {
 
 bool ReleaseManifest::isImage() const { return imageArchitectureOf(files) != nullptr; }
 
+bool ReleaseManifest::isPrivate(const ReleaseFile& file) const {
+  return file.link.empty() && isPrivatePath(private_paths, file.path) && !isImage();
+}
+
 std::string ReleaseManifest::locate(const std::string& dir, const std::string& path) const {
   std::string installed = paths::join(dir, path);
   if (!path.starts_with(kImageContent) || !isImage() || exists(installed)) return installed;
@@ -175,8 +180,9 @@ Result<ReleaseManifest> manifestOf(const protocol::PushRequest& request) {
   if (request.files.empty() || request.files.size() > kMaxFiles)
     return fail(Code::kRefused, "a release of {} files; 1 to {} are possible", request.files.size(),
                 kMaxFiles);
-  ReleaseManifest manifest{request.service, request.version, request.digest,
-                           request.files,   request.share,   request.programs};
+  ReleaseManifest manifest{request.service, request.version,  request.digest,       request.files,
+                           request.share,   request.programs, request.private_paths};
+  std::ranges::sort(manifest.private_paths);
   for (const ReleaseFile& file : manifest.files) CCTL_CHECK(checkFile(file));
   const auto by_path = [](const ReleaseFile& a, const ReleaseFile& b) { return a.path < b.path; };
   if (!std::is_sorted(manifest.files.begin(), manifest.files.end(), by_path))
@@ -188,7 +194,7 @@ Result<ReleaseManifest> manifestOf(const protocol::PushRequest& request) {
 Json encodeManifest(const ReleaseManifest& manifest) {
   return protocol::encode(protocol::PushRequest{manifest.service, manifest.version, manifest.digest,
                                                 manifest.files, "", manifest.share,
-                                                manifest.programs});
+                                                manifest.programs, manifest.private_paths});
 }
 
 Result<ReleaseManifest> decodeManifest(const Json& json) {

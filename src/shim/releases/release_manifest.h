@@ -34,6 +34,7 @@ struct ReleaseManifest {
   std::vector<protocol::ReleaseFile> files;  // sorted by path
   bool share = false;                        // as in its PushRequest
   std::string programs{};                    // likewise
+  std::vector<std::string> private_paths{};  // likewise
   // Services that share an image, or the files of an application's release, have the same object.
   std::shared_ptr<InstalledCopy> copy = std::make_shared<InstalledCopy>();
 
@@ -41,6 +42,8 @@ struct ReleaseManifest {
   bool hasManyFiles() const { return files.size() > 256; }
   bool needsFileList() const;
   bool isImage() const;
+  // Only root can enter the directory of an image, so none of its files counts.
+  bool isPrivate(const protocol::ReleaseFile& file) const;
   // Where a file is below `dir`, the release's directory. The content of an image that shares
   // no files moves into its tree when that is built.
   std::string locate(const std::string& dir, const std::string& path) const;

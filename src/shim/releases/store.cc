@@ -18,6 +18,7 @@
 #include "shim/releases/image_root.h"
 #include "shim/releases/inode_room.h"
 #include "shim/releases/packs.h"
+#include "shim/releases/private_files.h"
 #include "shim/releases/shared_images.h"
 
 namespace cctl::shim {
@@ -52,8 +53,8 @@ Result<ReleaseManifest> readListedRecord(const std::string& root, const Json& re
   if (record["list_sha256"] != sha256Hex(text))
     return fail(Code::kCorrupt, "{}: its checksum does not hold", path);
   CCTL_CHECK(protocol::takeFileLines(text, head.files));
-  return ReleaseManifest{head.service,          head.version, head.digest,
-                         std::move(head.files), head.share,   head.programs};
+  return ReleaseManifest{head.service, head.version,  head.digest,       std::move(head.files),
+                         head.share,   head.programs, head.private_paths};
 }
 
 // One that has a file of the same path, mode and content; else null.
@@ -158,7 +159,9 @@ Result<void> Incoming::checkSpace() const {
 bool Incoming::linkFrom(const ReleaseManifest* other, const ReleaseFile& file,
                         const std::string& path) const {
   // A release that was replaced meanwhile may have stopped sharing its files.
-  if (other == nullptr || store_.find(other->service, other->version) != other) return false;
+  if (other == nullptr || store_.find(other->service, other->version) != other ||
+      manifest_.isPrivate(file))
+    return false;
   const std::string source = paths::join(store_.dirOf(*other), file.path);
   const mode_t mode = S_IFREG | (file.executable ? 0555U : 0444U);
   struct stat info {};
@@ -167,6 +170,7 @@ bool Incoming::linkFrom(const ReleaseManifest* other, const ReleaseFile& file,
 }
 
 bool Incoming::linkUnread(const ReleaseFile& file) {
+  if (manifest_.isPrivate(file)) return false;
   const std::optional<uint64_t> fingerprint = base_ ? base_->link(file, cursor_) : std::nullopt;
   manifest_.copy->intact_fingerprint += fingerprint.value_or(0);
   return fingerprint.has_value();
@@ -358,7 +362,8 @@ Result<void> Incoming::closeFile(const ReleaseFile& file) {
   if (sha_.hex() != file.sha256 || written_ != file.size)
     return fail(Code::kCorrupt, "{}: what arrived does not have the SHA-256 that was announced",
                 file.path);
-  if (::fchmod(file_.get(), file.executable ? 0555 : 0444) != 0) return failErrno(errno, file.path);
+  if (::fchmod(file_.get(), installedMode(file, manifest_.isPrivate(file))) != 0)
+    return failErrno(errno, file.path);
   if (struct stat info{}; ::fstat(file_.get(), &info) == 0)
     manifest_.copy->intact_fingerprint += fingerprintOf(file.path, info);
   // seal() syncs many files at once.
@@ -515,6 +520,9 @@ bool Store::hasSameInodes(const ReleaseManifest& one, const ReleaseManifest& oth
   if (one.service == other.service || one.version != other.version || !one.share || !other.share ||
       one.isImage() || one.files != other.files)
     return false;
+  // Each has its own copy of a private file, and so its own fingerprint.
+  if (std::ranges::any_of(one.files, std::bind_front(&ReleaseManifest::isPrivate, &one)))
+    return false;
   const auto file = std::ranges::find(one.files, std::string(), &ReleaseFile::link);
   struct stat ours {};
   struct stat theirs {};
@@ -630,8 +638,13 @@ Result<void> Store::writeRecord(const ReleaseManifest& manifest) const {
   for (const ReleaseFile& file : manifest.files) protocol::appendFileLine(file, list);
   CCTL_CHECK(
       replaceFile(paths::releaseFileList(root_, manifest.service, manifest.version), list, 0600));
-  Json record = encodeManifest(
-      {manifest.service, manifest.version, manifest.digest, {}, manifest.share, manifest.programs});
+  Json record = encodeManifest({manifest.service,
+                                manifest.version,
+                                manifest.digest,
+                                {},
+                                manifest.share,
+                                manifest.programs,
+                                manifest.private_paths});
   record["list_sha256"] = sha256Hex(list);
   return writeSealed(path, "release", record, Sync::kYes);
 }

@@ -65,6 +65,9 @@ std::vector<std::string> lastOutputLines(const Fd& file) {
   std::vector<std::string> lines;
   std::string_view rest = text;
   if (rest.ends_with('\n')) rest.remove_suffix(1);
+  // A line that was cut may begin in the middle of a secret.
+  if (info.st_size > kMaxLastBytes)
+    rest.remove_prefix(std::min(rest.find('\n'), rest.size() - 1) + 1);
   while (!rest.empty() && lines.size() < kMaxLastLines) {
     const size_t newline = rest.rfind('\n');
     lines.emplace(lines.begin(), rest.substr(newline + 1));  // npos + 1 is 0
