@@ -25,7 +25,7 @@ EXCEPTIONS = {
     ("shim/install/rootless", "shim/control/control_client"),
     ("shim/host", "shim/supervise/sockets"),
     ("shim/handover/anchor", "shim/logs/log_mover"),
-    ("shim/persist/lost_state", "shim/decide/defaults"),
+    ("shim/persist/lost_state", "shim/decide/forwarded_links"),
     ("shim/persist/lost_state", "shim/releases/generation_files"),
     ("shim/releases/specs", "shim/host"),
     ("shim/releases/specs", "shim/runs/in_progress"),

@@ -67,4 +67,20 @@ std::string buildText(const Build& build) {
   return build.version + " of " + std::string(time.data(), length);
 }
 
+bool isOlderRelease(const std::string& version, const std::string& than) {
+  return !version.empty() && !than.empty() && Build{version} < Build{than};
+}
+
+std::string upgradeClientText(const std::string& version, const std::string& release) {
+  return fmt::format("this cluster runs clusterctl {}, so {} cannot change it; upgrade clusterctl",
+                     release, version);
+}
+
+std::string upgradeClusterText(const std::string& what, const std::string& release) {
+  return fmt::format(
+      "{0} runs clusterctl {1}, and this is {2}; upgrade it with 'clusterctl bootstrap', or go on "
+      "with the clusterctl of that release",
+      what, release, thisBuild().version);
+}
+
 }  // namespace cctl

@@ -19,6 +19,12 @@ struct Build {
 
 const Build& thisBuild();
 
+// Builds with the same version number count as one release. False if either is empty.
+bool isOlderRelease(const std::string& version, const std::string& than);
+// Why a client of `version` changes nothing in a cluster of the newer `release`, and the reverse.
+std::string upgradeClientText(const std::string& version, const std::string& release);
+std::string upgradeClusterText(const std::string& what, const std::string& release);
+
 // The full git commit id of this build. Empty if it was built outside a git checkout.
 std::string_view commitId();
 

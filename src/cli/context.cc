@@ -20,6 +20,7 @@
 #include "ops/etcd/etcd_cluster.h"
 #include "ops/queries/outages.h"
 #include "ops/rendering/stand_ins.h"
+#include "ops/state/cluster_release.h"
 #include "serve/api/authenticator.h"
 #include "transport/ssh_config.h"
 
@@ -125,11 +126,11 @@ void Context::doWithoutInventory() {
 void Context::tellLeftOut(const std::vector<Problem>& problems) {
   const std::string all =
       problems.size() > 1 ? fmt::format(" for all {} problems", problems.size()) : "";
-  progress_.warning("", fmt::format("{}\n  going on {}; see `clusterctl validate`{}",
-                                    problems.front().text(),
-                                    own_targets_ ? "with what is deployed, and sending the masters nothing"
-                                                 : "without the services that are not in order",
-                                    all));
+  progress_.warning(
+      "", fmt::format("{}\n  going on {}; see `clusterctl validate`{}", problems.front().text(),
+                      own_targets_ ? "with what is deployed, and sending the masters nothing"
+                                   : "without the services that are not in order",
+                      all));
 }
 
 // A pool of hosts keeps the inventory that it began with, so this needs sessions of its own.
@@ -215,6 +216,7 @@ Result<ops::Fleet*> Context::fleet(bool force_bootstrap) {
   options.shim = shim_;
   options.policy = sshPolicy();
   options.force_bootstrap = force_bootstrap;
+  options.upgrades_cluster = upgrades_cluster_;
   options.dry_run = globals_.dry_run || only_looks_;
   // The hosts' threads mostly wait. With an arena each, they would all keep freed transfer buffers.
   ::mallopt(M_ARENA_MAX, 2);
@@ -271,6 +273,10 @@ Result<ops::Operation*> Context::operation() {
   if (operation_) return operation_.get();
   CCTL_TRY(ops::HostPool * pool, hosts());
   CCTL_TRY(registry::Registers * unfenced, anyRegisters());
+  if (backend_ == nullptr) {
+    release_gate_ = std::make_unique<ops::ReleaseGate>(*unfenced, upgrades_cluster_);
+    unfenced = release_gate_.get();
+  }
   fenced_registers_ = std::make_unique<ops::FencedRegisters>(*unfenced);
   operation_.reset(new ops::Operation{
       *pool, *fenced_registers_, progress_, &cancel_,

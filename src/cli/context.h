@@ -95,6 +95,8 @@ class Context {
   void onlyLook() { only_looks_ = true; }
   // A registry that was lost may be founded anew by this command. Before registers().
   void foundAnew() { founds_anew_ = true; }
+  // Lets this command change a cluster of an older release. Call it before fleet().
+  void upgradeCluster() { upgrades_cluster_ = true; }
   // The registers of the cluster, decided by its quorum. It fails with a backend or etcd.
   [[nodiscard]] Result<registry::QuorumRegisters*> registers();
   // The registers in etcd, if that is the inventory's engine. It fails with a backend.
@@ -158,6 +160,7 @@ class Context {
   std::optional<std::vector<std::string>> own_targets_;
   bool lacks_inventory_ = false;
   bool founds_anew_ = false;
+  bool upgrades_cluster_ = false;
   bool heeds_limit_ = false;
   std::function<void(const std::string&)> output_;
   std::function<void(const Json&)> collect_;
@@ -168,6 +171,7 @@ class Context {
   std::unique_ptr<ops::FleetAcceptors> acceptors_;
   std::unique_ptr<registry::QuorumRegisters> registers_;
   std::unique_ptr<ops::EtcdRegisters> etcd_registers_;
+  std::unique_ptr<registry::Registers> release_gate_;
   std::unique_ptr<ops::FencedRegisters> fenced_registers_;
   std::unique_ptr<ops::Operation> operation_;
 };

@@ -99,6 +99,7 @@ struct DoctorReply {
   std::optional<uint64_t> collector_limit{};  // bytes of a core that systemd-coredump stores
   bool has_fapolicyd = false;                 // it runs, and has no rule for ROOT
   std::vector<InstanceExam> instances{};
+  std::vector<int> guarded_ports{};  // see PeersRequest
 };
 
 // ---- connections -------------------------------------------------------------------------------

@@ -159,7 +159,7 @@ struct GenerationSpec {
   Millis saving_grace{0};       // replaces `stop_grace` if a process catches or blocks the signal
   std::vector<std::string> links_waiting_once{};  // see Link::waits_once
   std::vector<std::string> read_at_start{};   // dependencies whose endpoints it does not read again
-  std::vector<std::string> internal_ports{};  // of a container; they admit only the cluster's hosts
+  std::vector<std::string> internal_ports{};  // of a container; see PeersRequest
   // Only in a reply: the `needs` with which its process started, if they have changed since.
   std::optional<std::vector<std::string>> needs_at_start{};
 

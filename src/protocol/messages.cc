@@ -109,6 +109,7 @@ CCTL_FIELDS(HelloReply) {
   v.maybe("features", m.features), v.maybe("watched", m.watched);
   v.maybe("chose_ipv4", m.chose_ipv4), v.maybe("default_user", m.default_user);
   v.maybe("root_aliases", m.root_aliases), v.maybe("closed_dir", m.closed_dir);
+  v.maybe("cluster_release", m.cluster_release);
 }
 CCTL_FIELDS(ReleaseFile) {
   v("path", m.path), v.maybe("sha256", m.sha256), v.maybe("size", m.size);
@@ -116,7 +117,8 @@ CCTL_FIELDS(ReleaseFile) {
 }
 CCTL_FIELDS(PushRequest) {
   v("service", m.service), v("version", m.version), v("digest", m.digest), v("files", m.files);
-  v.maybe("by", m.by), v.maybe("share", m.share), v.maybe("programs", m.programs);
+  v.maybe("by", m.by), v.maybe("share", m.share), v.maybe("programs", m.programs),
+      v.maybe("private", m.private_paths);
 }
 CCTL_FIELDS(PushNeed) { v("files", m.files); }
 CCTL_FIELDS(PushReply) { v("installed", m.installed), v("received", m.received); }
@@ -134,7 +136,7 @@ CCTL_FIELDS(VerifyItem) {
 CCTL_FIELDS(ReleaseShowRequest) { v("service", m.service), v("version", m.version); }
 CCTL_FIELDS(ReleaseContents) {
   v("digest", m.digest), v("files", m.files), v.maybe("signatures", m.signatures);
-  v.maybe("programs", m.programs);
+  v.maybe("programs", m.programs), v.maybe("private", m.private_paths);
 }
 CCTL_FIELDS(SignaturesRequest) {
   v("service", m.service), v("version", m.version), v("signatures", m.signatures);
@@ -380,6 +382,7 @@ CCTL_FIELDS(DoctorReply) {
   v.maybe("cgroup", m.cgroup), v.maybe("cgroup_problem", m.cgroup_problem);
   v.maybe("registry_problem", m.registry_problem), v.maybe("problems", m.problems);
   v.maybe("disks", m.disks);
+  v.maybe("guarded_ports", m.guarded_ports);
 }
 CCTL_FIELDS(ConnectionsRequest) {
   v.maybe("queued", m.counts_queued);

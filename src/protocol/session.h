@@ -40,9 +40,10 @@ struct HelloReply {
   WallTime now{};
   std::vector<unsigned> operators{};    // the other uids that may control the shim
   std::vector<std::string> features{};  // only for an old client; see shim/control/old_clients.h
-  bool chose_ipv4 = false;     // SSH reached the new host by IPv6, and it took its IPv4 address
-  bool watched = false;        // a master has a watch open on this shim
-  std::string default_user{};  // of a generation without `user`; empty: `user`
+  bool chose_ipv4 = false;        // SSH reached the new host by IPv6, and it took its IPv4 address
+  bool watched = false;           // a master has a watch open on this shim
+  std::string cluster_release{};  // see cluster_facts.h; empty: it has not been told
+  std::string default_user{};     // of a generation without `user`; empty: `user`
   std::vector<std::string> root_aliases{};  // further accounts with the UID 0
   std::string closed_dir{};  // `root`, or a directory above it, that other users cannot enter
 };

@@ -129,12 +129,6 @@ JsonText encodeConfig(const Membership& membership) {
   return {writer.take()};
 }
 
-JsonText changeConfig(const JsonText& stored, const Membership& membership) {
-  const auto before = decodeConfig(stored);
-  if (!before) return encodeConfig(membership);
-  return keepUnknownFields(stored, encodeConfig(*before), encodeConfig(membership), {"acceptor"});
-}
-
 Result<Membership> decodeConfig(const JsonText& value) {
   CCTL_TRY(const Json json, parseJson(value.text));
   CCTL_CHECK(refuseNewerFormat(json, kFormat, "register config"));

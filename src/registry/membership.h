@@ -60,8 +60,6 @@ protocol::AcceptorRequest installing(const Membership& membership, const std::st
 
 // The value of `config`.
 JsonText encodeConfig(const Membership& membership);
-// The value that replaces `stored`, with the fields of `stored` that this build does not know.
-JsonText changeConfig(const JsonText& stored, const Membership& membership);
 // kRefused for a newer format.
 [[nodiscard]] Result<Membership> decodeConfig(const JsonText& value);
 

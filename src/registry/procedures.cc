@@ -234,7 +234,6 @@ void MembershipChange::onConfig(const Outcome& outcome) {
   if (!membership) return fail(membership.error());
   current_ = std::move(*membership);
   revision_ = outcome.state.revision;
-  stored_config_ = outcome.state.value;
   // Of a recovery that was broken off before anybody took part in what it had decided: the quorum
   // that it was to do without is back, and has just answered.
   const Membership& standing = view_.membership();
@@ -267,7 +266,7 @@ void MembershipChange::swapConfig(State state, const Membership& to) {
   state_ = state;
   next_ = Next::kOperation;
   target_ = to;
-  goal_ = Goal{Goal::Kind::kSwap, kConfigKey, revision_, changeConfig(stored_config_, to), {}};
+  goal_ = Goal{Goal::Kind::kSwap, kConfigKey, revision_, encodeConfig(to), {}};
 }
 
 // Whether it was swapped, lost against another process, or is not known: what stands there now
@@ -347,11 +346,7 @@ void Founding::onConfig(const Outcome& outcome) {
     return;
   }
   swapping_ = true;
-  goal_ = Goal{Goal::Kind::kSwap,
-               kConfigKey,
-               outcome.state.revision,
-               changeConfig(outcome.state.value, first_),
-               {}};
+  goal_ = Goal{Goal::Kind::kSwap, kConfigKey, outcome.state.revision, encodeConfig(first_), {}};
 }
 
 void Founding::onListing(const Listing& listing) {

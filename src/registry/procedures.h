@@ -102,7 +102,6 @@ class MembershipChange {
   Membership target_;
   std::optional<Membership> joint_;
   uint64_t revision_ = 0;
-  JsonText stored_config_;  // the value of `config` at that revision
   std::vector<std::string> keys_;
   size_t carried_ = 0;
   int reads_ = 0;

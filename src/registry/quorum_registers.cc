@@ -245,7 +245,11 @@ std::string QuorumRegisters::clusterBy(const Identities& answers) const {
     const auto at = answers.find(host);
     named.push_back(at == answers.end() ? HostIdentity{host, std::nullopt} : identityOf(*at));
   }
-  return clusterOfMost(named);
+  std::string cluster = clusterOfMost(named);
+  if (!cluster.empty() || !options_.are_hosts_default) return cluster;
+  std::vector<HostIdentity> all;
+  for (const auto& one : answers) all.push_back(identityOf(one));
+  return clusterOfMost(all);
 }
 
 Result<std::optional<Membership>> QuorumRegisters::membershipBy(const Identities& answers) const {
@@ -296,7 +300,14 @@ Result<void> QuorumRegisters::locateOnce(SteadyTime deadline) {
     if (letter->answer && letter->answer->membership)
       for (const Member& member : membersOf(*letter->answer->membership)) ask(member.host);
     answers.emplace(letter->from, std::move(letter->answer));
+    if (options_.are_hosts_default && answers.size() == asked.size() && clusterBy(answers).empty())
+      for (const std::string& host : options_.others) ask(host);
   }
+  if (clusterBy(answers).empty())
+    for (const std::string& host : options_.others) {
+      asked.erase(host);
+      answers.erase(host);
+    }
   // A host that has not answered may hold a registry, so it must not count as empty.
   for (const std::string& host : asked)
     answers.emplace(host, fail(noAnswer(host, options_.operation)));
@@ -340,6 +351,7 @@ Result<void> QuorumRegisters::checkHosts() {
   const Membership& membership = view_.membership();
   if (isKeptBy(membership.now, options_.hosts)) return {};
   CCTL_CHECK(refuseSealed(membership));
+  if (options_.are_hosts_default) return {};
   if (membership.old && isKeptBy(*membership.old, options_.hosts)) return {};
   return fail(Code::kBadInput,
               "registry.hosts in the inventory of {} is {}, but the registry of this cluster is "

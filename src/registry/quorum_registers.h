@@ -46,6 +46,8 @@ struct QuorumOptions {
   bool founds_anew = false;
   Millis operation{15'000};  // until an operation is given up
   Timing timing{Millis(3'000), Millis(4), Millis(500), 3};
+  // `hosts` only found a new registry. An existing one may have any members.
+  bool are_hosts_default = false;
 };
 
 // Who answered, and what; by host.

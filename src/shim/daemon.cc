@@ -28,6 +28,7 @@
 #include "shim/persist/permissions.h"
 #include "shim/prepare/reinstalled.h"
 #include "shim/records/client_sources.h"
+#include "shim/supervise/crash_files.h"
 
 namespace cctl::shim {
 namespace {
@@ -163,6 +164,7 @@ Result<std::unique_ptr<Daemon>> Daemon::open(const std::string& root, SharedFds 
   daemon->load();
   daemon->watchSignals();
   daemon->watchAnchor();
+  daemon->keepRoom();
   return daemon;
 }
 
@@ -201,6 +203,15 @@ void Daemon::openAcceptorLater() {
     acceptor_ = openAcceptor();
     if (!acceptor_) return openAcceptorLater();
     record(EventKind::kHealthy, paths::acceptorDir(host_.root) + " can be used now");
+  });
+}
+
+// Kept cores also give way when something else fills the disk.
+void Daemon::keepRoom() {
+  constexpr Millis kCheckRoomEvery{30'000};
+  room_check_ = loop_.after(kCheckRoomEvery, [this] {
+    removeCoresForRoom(host_.root);
+    keepRoom();
   });
 }
 

@@ -48,6 +48,7 @@ class Daemon {
 
   [[nodiscard]] Ops::Acceptor openAcceptor();
   void openAcceptorLater();
+  void keepRoom();
   void load();
   void loadState();
   void judgeNames();
@@ -81,6 +82,7 @@ class Daemon {
   DiskSync acceptor_sync_;
   Background snapshots_;  // of the acceptor
   Ops::Acceptor acceptor_;
+  Timer room_check_;
   Timer acceptor_retry_;  // while it cannot be opened
   Names names_;
   HostPlatform platform_;

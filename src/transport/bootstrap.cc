@@ -47,6 +47,9 @@ printf 'uid %s\n' "$(id -u)"
 printf 'home %s\n' "$HOME"
 printf 'connection %s\n' "${SSH_CONNECTION:-}"
 [ -d /run/systemd/system ] && printf 'systemd yes\n'
+dir=$root/shim/bin
+while [ ! -e "$dir" ] && [ "$dir" != "${dir%/*}" ]; do dir=${dir%/*}; done
+[ -O "$root/shim" ] || [ -w "${dir:-/}" ] || printf 'foreign yes\n'
 shim=$root/shim/bin/clusterctl-shim
 if [ -x "$shim" ]; then printf 'info %s\n' "$("$shim" info --root "$root" 2>/dev/null | head -n 1)"; fi
 printf '%s\n' "$3"
@@ -181,6 +184,7 @@ Result<HostProbe> parseProbe(const HostLink& link, const std::string& text) {
   probe.home = facts["home"];
   probe.uid = std::strtoul(facts["uid"].c_str(), nullptr, 10);
   probe.server_address = serverAddress(facts["connection"]);
+  probe.needs_root = probe.uid != 0 && facts.contains("foreign");
   probe.systemd = facts.contains("systemd");
   if (!facts["info"].empty()) probe.shim_info = facts["info"];
   probe.asleep = probe.shim_info && !parseInstalled(probe.shim_info).running;
@@ -296,6 +300,12 @@ Error placeError(const HostLink& link, const ExecResult& result, const Bootstrap
                  const std::string& root, const Marks& marks) {
   const auto out = between(result.out, {marks.begin + "-runs", marks.end});
   // sudo warns of this and that also where it does what it is asked to.
+  if (request.sudo_if_needed && !out)
+    return {Code::kBadInput,
+            fmt::format("{}: this login cannot write to {}, and has no sudo without a password "
+                        "({}). Put `{} ALL=(root) NOPASSWD: ALL` into /etc/sudoers.d/clusterctl "
+                        "there, or set `root: ~/.clusterctl` in cluster.yaml to work without root",
+                        hostName(link), root, lastLines(result.err, 200), link.info().user)};
   if (request.become == Become::kSudo && !out) return sudoError(link, result);
   const auto said = lastLines(result.err.empty() ? out.value_or(result.out) : result.err);
   const bool full = says(result, "No space left") || says(result, "quota exceeded");
@@ -370,7 +380,9 @@ Result<BootstrapResult> bootstrap(HostLink& link, const BootstrapRequest& given,
   const Deadline probing = link.info().sessionDeadline(kProbeTime);
   CCTL_TRY(result.probe, probeHost(link, given.root,
                                    probing.time() < deadline.time() ? probing : deadline, cancel));
-  const BootstrapRequest request = forMachine(given, result.probe.machine);
+  BootstrapRequest request = forMachine(given, result.probe.machine);
+  request.sudo_if_needed = given.sudo_if_needed && result.probe.needs_root;
+  if (request.sudo_if_needed) request.become = Become::kSudo;
   const Installed installed = parseInstalled(result.probe.shim_info);
   if (!request.force && isUpToDate(installed, result.probe, request)) return result;
   if (result.probe.machine != request.shim_machine) {

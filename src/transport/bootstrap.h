@@ -26,7 +26,8 @@ struct HostProbe {
   // The JSON line that `clusterctl-shim info` prints; nullopt when there is no shim in ROOT. Bytes
   // from the host: parse with parseJson.
   std::optional<std::string> shim_info;
-  bool asleep = false;  // that shim does not run
+  bool asleep = false;      // that shim does not run
+  bool needs_root = false;  // the login can neither create ROOT nor write to it
 };
 
 // Changes nothing on the host. Copes with login shells other than sh and with start-up files that
@@ -46,7 +47,8 @@ struct BootstrapRequest {
   std::string shim_machine = "x86_64";  // the only uname -m that it runs on
   std::string_view shim_aarch64;        // replaces `shim` on aarch64 hosts; may be empty
   Become become = Become::kNone;
-  bool force = false;  // run the install command although this very shim runs already
+  bool force = false;           // run the install command although this very shim runs already
+  bool sudo_if_needed = false;  // see HostProbe::needs_root
 };
 
 struct BootstrapResult {

@@ -9,6 +9,7 @@
 #include "cli/command.h"
 #include "cli/commands/host_contents.h"
 #include "cli/commands/host_packages.h"
+#include "cli/commands/serve_install.h"
 #include "cli/exit_codes.h"
 #include "cli/format/report.h"
 #include "model/core/node_set.h"
@@ -135,9 +136,28 @@ void withdrawSpecs(Context& context, ops::Fleet& fleet, const std::vector<HostNa
       context.progress().warning(hosts[i]->name.str(), warning);
 }
 
+// A host that is off can follow later. One that has failed keeps the cluster as it is.
+Result<void> upgradeAfterShims(Context& context,
+                               const std::map<HostName, Result<ops::HostConnection*>>& results) {
+  std::vector<HostName> untold;
+  bool has_registry = false;
+  for (const auto& [name, host] : results) {
+    if (!host && host.error().code != Code::kUnreachable) return {};
+    if (host && (*host)->hello.cluster_release != kVersion) untold.push_back(name);
+    has_registry |= host && (*host)->hello.membership.has_value();
+  }
+  CCTL_TRY(const Inventory* inventory, context.inventory());
+  if (untold.empty() || (!has_registry && inventory->registry_engine != RegistryEngine::kEtcd))
+    return {};
+  return upgradeCluster(context, untold).map_error([](const Error& error) {
+    return error.context("the shims are in place, but the rest of the cluster may be older");
+  });
+}
+
 Result<int> runBootstrap(Context& context, const std::vector<std::string>& names, bool force,
                          bool install_packages) {
   CCTL_TRY(const std::vector<HostName> hosts, hostsNamed(context, names));
+  context.upgradeCluster();
   CCTL_TRY(ops::Fleet * fleet, context.fleet(force));
   const bool dry_run = context.globals().dry_run;
   if (!dry_run)
@@ -152,6 +172,9 @@ Result<int> runBootstrap(Context& context, const std::vector<std::string>& names
         "must be able to pass through the directories above `root` (chmod o+x); see docs/hosts.md");
   if (!dry_run) withdrawSpecs(context, *fleet, hosts);
   CCTL_CHECK(providePackages(context, hosts, {}, install_packages));
+  const Result<void> upgraded = hosts.size() == fleet->inventory().hosts.size()
+                                    ? upgradeAfterShims(context, results)
+                                    : Result<void>();
   Json list = Json::array();
   Table table({"HOST", "SHIM", "ROOT", "DETAIL"});
   size_t good = 0;
@@ -181,6 +204,7 @@ Result<int> runBootstrap(Context& context, const std::vector<std::string>& names
     context.print(table.text(context.painter()) +
                   (dry_run ? std::string("dry run, nothing was changed\n")
                            : fmt::format("{} of {} ready\n", good, counted(hosts.size(), "host"))));
+  CCTL_CHECK(upgraded);
   return exitCodeOfAll(results);
 }
 
@@ -288,6 +312,7 @@ struct Leaving {
   ops::HostConnection* connection = nullptr;
   std::string root;  // absolute
   std::string cluster, host;
+  bool needs_root = false;
 };
 
 Result<Leaving> lookAtLeaving(Context& context, ops::Fleet& fleet, const HostName& name) {
@@ -301,6 +326,7 @@ Result<Leaving> lookAtLeaving(Context& context, ops::Fleet& fleet, const HostNam
   const ops::RootOwner owner = ops::ownerOfRoot(probe);
   leaving.cluster = owner.cluster;
   leaving.host = owner.host;
+  leaving.needs_root = probe.needs_root;
   return leaving;
 }
 
@@ -329,7 +355,8 @@ constexpr Millis kLongestStop{3'700'000};
 
 Result<protocol::Empty> takeOff(Context& context, const Leaving& leaving, bool purge) {
   const HostName& name = leaving.connection->name;
-  const bool sudo = (*context.inventory())->hosts.at(name).ssh.become == Become::kSudo;
+  const std::optional<Become> become = (*context.inventory())->hosts.at(name).ssh.become;
+  const bool sudo = become ? become == Become::kSudo : leaving.needs_root;
   ssh::ExecRequest request;
   request.command = ssh::shScript(
       "[ -e \"$1/shim/current\" ] || { echo 'no shim is there' >&2; exit 3; }; " +

@@ -13,11 +13,13 @@
 #include "cli/format/report.h"
 #include "cli/processes.h"
 #include "cli/repository/commit_build.h"
+#include "model/config/defaults.h"
 #include "ops/artifacts/preflight.h"
 #include "ops/artifacts/release_source.h"
 #include "ops/artifacts/source_commit.h"
 #include "ops/commands/prune.h"
 #include "ops/queries/inspect.h"
+#include "ops/state/history.h"
 #include "ops/state/records.h"
 #include "release/automatic_builds.h"
 #include "release/image/provenance.h"
@@ -272,6 +274,15 @@ Result<int> runPrune(Context& context, const PruneOptions& options) {
         options.service.empty() ? "all services" : options.service)));
   CCTL_TRY(const Millis wait, context.lockWait());
   CCTL_TRY(ops::Operation * operation, context.operation());
+  if (options.service.empty()) {
+    CCTL_TRY(const std::vector<ServiceName> known, ops::servicesWithHistory(operation->registers));
+    for (const ServiceName& service : known)
+      if (!inventory->hasService(service) && !isBuiltIn(service) &&
+          ops::readDesired(operation->registers, service)
+              .map([](const ops::Desired& desired) { return desired.version.empty(); })
+              .value_or(false))
+        services.push_back(service);  // it is retired
+  }
   const bool dry_run = context.globals().dry_run;
   ops::HostErrors missed;
   Json list = Json::array();

@@ -1,4 +1,8 @@
 // run
+#include <fcntl.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
 #include <CLI/CLI.hpp>
 #include <nlohmann/json.hpp>
 
@@ -49,11 +53,25 @@ Result<ops::RunCommandRequest> oneOffRequest(Context& context, const OneOffOptio
   return request;
 }
 
+// A loop such as `while read` has consumed part of its file, and keeps the rest.
+bool isInputUnreadFile() {
+  struct stat info {};
+  return ::fstat(STDIN_FILENO, &info) == 0 && S_ISREG(info.st_mode) && info.st_size > 0 &&
+         ::lseek(STDIN_FILENO, 0, SEEK_CUR) == 0;
+}
+
+// A file that is appended to is a log, and no dump.
+bool isOutputSaved() {
+  struct stat info {};
+  return ::fstat(STDOUT_FILENO, &info) == 0 && S_ISREG(info.st_mode) &&
+         (::fcntl(STDOUT_FILENO, F_GETFL) & O_APPEND) == 0;
+}
+
 // Null if the command gets none.
 Result<std::unique_ptr<ops::RunInput>> openInput(Context& context, const OneOffOptions& options) {
   if (options.tty && context.json()) return fail(Code::kUsage, "--tty has no JSON output");
   if (options.tty) return terminalInput([&context] { context.progress().finish(); });
-  return options.forwards_stdin ? pipedInput() : nullptr;
+  return options.forwards_stdin || isInputUnreadFile() ? pipedInput() : nullptr;
 }
 
 // A slow writer may not have begun when the command starts, so this is checked again at its end.
@@ -74,7 +92,9 @@ Result<int> runOneOffCommand(Context& context, const OneOffOptions& options) {
   CCTL_TRY(ops::RunCommandRequest request, oneOffRequest(context, options));
   CCTL_TRY(std::unique_ptr<ops::RunInput> input, openInput(context, options));
   request.input = input.get();
-  request.masks_secrets = !input || context.json();
+  const bool is_raw = options.tty || options.forwards_stdin;
+  request.masks_secrets = !is_raw || context.json();
+  const bool is_saved = isOutputSaved();
   std::string out, err;
   request.on_output = [&](char stream, std::string_view bytes) {
     if (context.json()) {
@@ -84,7 +104,7 @@ Result<int> runOneOffCommand(Context& context, const OneOffOptions& options) {
       tell(stderr, bytes);
     } else {
       context.progress().finish();
-      if (input)
+      if (is_raw || is_saved)
         putResult(bytes);
       else
         context.print(std::string(bytes));
@@ -101,6 +121,10 @@ Result<int> runOneOffCommand(Context& context, const OneOffOptions& options) {
   const protocol::RunResult& result = *outcome.result;
   const int exit_code = result.succeeded() ? kExitOk : kExitFailed;
   if (!context.json()) {
+    if (result.succeeded() && outcome.masked_stdout && is_saved)
+      return fail(Code::kPartial,
+                  "the command has succeeded, but the file lacks the secrets in its output; to "
+                  "save those too, run it with --stdin");
     if (result.succeeded()) return exit_code;
     return fail(Code::kFailed, "the command failed on {}: {}", outcome.host,
                 ops::runEndText(result));

@@ -4,13 +4,18 @@
 #include <nlohmann/json.hpp>
 
 #include "base/digest.h"
+#include "base/version.h"
 #include "cli/commands/ingress_deploy.h"
 #include "cli/exit_codes.h"
 #include "cli/format/report.h"
 #include "model/config/master_service.h"
 #include "ops/artifacts/own_program.h"
 #include "ops/commands/install_masters.h"
+#include "ops/effects/host_settings.h"
 #include "ops/masters/master_binary.h"
+#include "ops/state/cluster_release.h"
+#include "ops/state/master_record.h"
+#include "ops/state/supervision.h"
 #include "serve/alerts/alert_targets.h"
 #include "serve/core/expiries.h"
 
@@ -76,6 +81,23 @@ int showInstalled(Context& context, const Inventory& inventory,
   return exit_code;
 }
 
+// Until this, the clients and masters of the previous release still work.
+Result<void> finishUpgrade(ops::Operation& operation) {
+  operation.reached("raise release");
+  CCTL_CHECK(ops::raiseClusterRelease(operation.registers, operation.runtime().wall()));
+  operation.reached("push release");
+  return ops::pushClusterRelease(operation, operation.inventory().host_order);
+}
+
+Result<ops::MastersOutcome> installAndRaise(Context& context, const ops::MastersRequest& request) {
+  CCTL_TRY(ops::Operation * operation, context.operationOnInventory());
+  CCTL_TRY(const SecretValues alert_secrets, serve::resolveAlertSecrets(*operation));
+  CCTL_TRY(ops::MastersOutcome outcome, ops::installMasters(*operation, request));
+  if (outcome.leader.empty()) return outcome;
+  CCTL_CHECK(serve::storeAlertSecrets(*operation, alert_secrets));
+  return finishUpgrade(*operation).map([&] { return std::move(outcome); });
+}
+
 void printMasterAnswer(Context& context, const std::string& subject, const Result<void>& result) {
   std::string answer = result ? "ok" : result.error().message;
   std::replace(answer.begin(), answer.end(), '\n', ' ');
@@ -102,15 +124,51 @@ Result<int> runInstallMasters(Context& context, bool skip_unreachable) {
     return kExitOk;
   }
   context.foundAnew();
-  CCTL_TRY(ops::Operation * operation, context.operationOnInventory());
-  CCTL_TRY(const SecretValues alert_secrets, serve::resolveAlertSecrets(*operation));
-  CCTL_TRY(const ops::MastersOutcome outcome, ops::installMasters(*operation, request));
-  if (!outcome.leader.empty()) CCTL_CHECK(serve::storeAlertSecrets(*operation, alert_secrets));
+  context.upgradeCluster();
+  CCTL_TRY(const ops::MastersOutcome outcome, installAndRaise(context, request));
   if (!outcome.leader.empty() && settings.route)
     CCTL_CHECK(deployIngress(context, {{.lock_wait = request.lock_wait,
                                         .skip_unreachable = skip_unreachable,
                                         .evidence = request.evidence}}));
   return showInstalled(context, *inventory, outcome);
+}
+
+Result<void> upgradeCluster(Context& context, const std::vector<HostName>& untold) {
+  CCTL_TRY(ops::Operation * operation, context.operationOnInventory());
+  CCTL_TRY(const bool is_older, ops::needsUpgrade(operation->registers));
+  CCTL_TRY(const ops::ClusterRelease cluster, ops::readClusterRelease(operation->registers));
+  if (!is_older && cluster.release.empty()) return {};  // it is new
+  if (context.globals().dry_run) {
+    if (is_older)
+      context.progress().phase(fmt::format("the cluster would be upgraded to {}", kVersion));
+    return {};
+  }
+  CCTL_TRY(const ops::Supervision supervision, ops::readSupervision(operation->registers));
+  CCTL_TRY(const ops::MasterRecord masters, ops::readMasterRecord(operation->registers));
+  if (is_older && supervision.has_leader && masters.keys.empty())
+    context.progress().warning(
+        supervision.leader.name,
+        "this master runs in the foreground, and changes nothing from now on; start it again with "
+        "this clusterctl");
+  // A host that was off during the upgrade has lost its master.
+  const bool lacks_master = std::ranges::any_of(untold, [&](const HostName& host) {
+    return std::ranges::count(operation->inventory().serve.hosts, host) > 0 &&
+           !masters.keys.contains(host);
+  });
+  if (masters.keys.empty() || !(is_older || lacks_master)) {
+    CCTL_CHECK(finishUpgrade(*operation));
+  } else {
+    CCTL_TRY(ops::MastersRequest request, mastersRequest(context, /*skip_unreachable=*/true));
+    request.drops_unreachable = true;
+    CCTL_TRY(const ops::MastersOutcome outcome, installAndRaise(context, request));
+    const ops::DeployOutcome& deployed = outcome.deployed;
+    if (outcome.leader.empty())
+      return fail(
+          Code::kFailed, "the masters were not upgraded; run 'clusterctl bootstrap' again: {}",
+          deployed.error ? deployed.error->message : failureText(deployed.failures.front()));
+  }
+  if (is_older) context.progress().phase(fmt::format("the cluster now runs {}", kVersion));
+  return {};
 }
 
 Result<int> runUninstallMasters(Context& context, bool skip_unreachable) {

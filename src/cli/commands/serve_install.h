@@ -18,4 +18,8 @@ namespace cctl::cli {
                                            const serve::InstalledMaster& installed,
                                            const std::string& text);
 
+// The rest of `bootstrap`, once the shims are in place: it upgrades the installed masters, and then
+// records the cluster's release. `untold` are the hosts whose shims do not know of that release.
+[[nodiscard]] Result<void> upgradeCluster(Context& context, const std::vector<HostName>& untold);
+
 }  // namespace cctl::cli

@@ -68,6 +68,8 @@ FindingText findingText(const Inventory& inventory, const Finding& finding) {
       return {"registry", "registry member: " + detail};
     case Trouble::kOtherDisk:
       return {"registry", detail};
+    case Trouble::kQuorumInOneDomain:
+      return {"registry", fmt::format("{} has most members, so its loss ends all changes", detail)};
     case Trouble::kNoQuorum:
     case Trouble::kOtherMembers:
       return {"quorum", "nothing can be changed: " + detail};

@@ -106,7 +106,7 @@ std::string withSecretNames(std::string text, const MergedSecrets& secrets) {
   constexpr std::string_view kTag = "{{secret.";
   for (size_t at = text.find(kTag); at != std::string::npos; at = text.find(kTag, at)) {
     at += kTag.size();
-    const auto name = secrets.names.find(text.substr(at, text.find('}', at) - at));
+    const auto name = secrets.names.find(text.substr(at, text.find_first_of(" }", at) - at));
     if (name != secrets.names.end()) text.replace(at, name->first.size(), name->second);
   }
   return text;

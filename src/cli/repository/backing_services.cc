@@ -18,7 +18,7 @@ stop: {grace: 5m}
 // Redis erases its arguments when it starts, so `ps` does not show the password.
 constexpr char kRedisKeys[] = R"(volumes: {data: /data}
 ports: {main: {inside: 6379, local: true}}   # only this host can connect
-run: [redis-server, --appendonly, "yes", --requirepass, "{{secret.REDIS_PASSWORD}}"]
+run: [redis-server, --appendonly, "yes", --requirepass, "{{secret.REDIS_PASSWORD | raw}}"]
 env: {REDISCLI_AUTH: "{{secret.REDIS_PASSWORD}}"}
 health: {ready: {exec: [redis-cli, -e, ping], timeout: 10s}}
 stop: {grace: 2m}

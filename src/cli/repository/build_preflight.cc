@@ -69,7 +69,8 @@ Result<void> checkHostAccepts(ops::HostPool& pool, const HostName& name, const M
     return checkPortsOfNewIngress(pool, *host, probe.root, manifest);
   CCTL_CHECK(checkArchitectureOfBuild(name, probe.machine, manifest));
   if (probe.shim_info) return {};
-  if (probe.uid != 0 && inventory.hosts.at(name).ssh.become != Become::kSudo &&
+  const std::optional<Become> become = inventory.hosts.at(name).ssh.become;
+  if (probe.uid != 0 && (become ? become != Become::kSudo : !probe.needs_root) &&
       manifest.needsRootShim())
     return fail(Code::kBadInput, "{}: {} needs root; set `ssh: {{become: sudo}}` in cluster.yaml",
                 name, manifest.container ? "an image" : "`user: auto`");

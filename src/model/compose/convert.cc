@@ -65,6 +65,10 @@ void addCommands(const Service& service, Secrets& secrets, Node& manifest) {
   if (!std::equal(entrypoint.begin(), entrypoint.end(), run.begin())) entrypoint.clear();
   run.erase(run.begin(), run.begin() + std::ssize(entrypoint));
   if (service.entrypoint) setMember(manifest, "entrypoint", listNode(service.where, entrypoint));
+  // Compose shows these secrets as arguments too, and the program takes them nowhere else.
+  for (std::string& word : run)
+    for (size_t at = 0; (at = word.find("{{secret.", at)) != std::string::npos;)
+      word.insert(at = word.find("}}", at), " | raw");
   if (!run.empty()) setMember(manifest, "run", listNode(service.where, run));
   if (!service.hook.empty())
     setMember(manifest, "hooks", "pre_deploy",

@@ -4,6 +4,7 @@
 
 #include "model/config/master_service.h"
 #include "model/config/unset_keys.h"
+#include "model/core/port_scope.h"
 #include "model/render/member_uses.h"
 
 namespace cctl {
@@ -22,6 +23,7 @@ struct DefaultValues {
   Millis saving_grace;
   bool has_private_logs;
   bool follows_endpoints;
+  bool guards_ports;
 };
 
 DefaultValues valuesOf(Defaults defaults) {
@@ -32,14 +34,16 @@ DefaultValues valuesOf(Defaults defaults) {
             .partly_written_liveness = {{}, Millis(1'000), Millis(500), 3},
             .saving_grace = Millis(0),
             .has_private_logs = false,
-            .follows_endpoints = false};
+            .follows_endpoints = false,
+            .guards_ports = false};
   return {.has_own_account = true,
           .awaits_listener = true,
           .repeats_readiness = true,
           .partly_written_liveness = {},
           .saving_grace = std::chrono::minutes(5),
           .has_private_logs = true,
-          .follows_endpoints = true};
+          .follows_endpoints = true,
+          .guards_ports = true};
 }
 
 void completeReadiness(const DefaultValues& values, Manifest& manifest) {
@@ -80,6 +84,12 @@ void completeLiveness(const DefaultValues& values, Manifest& manifest) {
 bool isBuiltIn(const ServiceName& service) {
   const std::string& name = service.str();
   return name == kMasterService || name == kIngressService || name == kConsulService;
+}
+
+bool isGuardedPort(const Manifest& manifest, const Port& port) {
+  return valuesOf(manifest.defaults).guards_ports && manifest.hasPrivateNetwork() &&
+         !port.is_public &&
+         scopeOfPort(*manifest.container, port.name) == PortScope::kPublishedAddress;
 }
 
 void applyDefaults(Manifest& manifest) {

@@ -14,6 +14,10 @@ namespace cctl {
 // The masters, the ingress and the Consul agent, which some defaults leave out.
 bool isBuiltIn(const ServiceName& service);
 
+// Whether this port of a container admits only the cluster's hosts, if it is on a public address
+// and links or routes lead to the service.
+bool isGuardedPort(const Manifest& manifest, const Port& port);
+
 // Call it once all written keys are read.
 void applyDefaults(Manifest& manifest);
 // Fills Manifest::default_on_change, which depends on the templates.

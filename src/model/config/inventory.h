@@ -112,12 +112,15 @@ struct Inventory {
   std::string cluster;
   std::string root = "/opt/clusterctl";  // absolute, or "~/…" for the login's home on the host
   std::string releases;                  // joined to the directory of cluster.yaml
-  size_t keep_releases = 0;              // 0: deploys prune nothing
+  size_t keep_releases = 10;             // 0: deploys prune nothing
+  bool sets_keep_releases = false;
   bool require_committed = false;
   std::string bundle;  // the digest of the masters' bundle, if it was unpacked from one
   std::map<ServiceName, PinnedInputs> pinned;  // of that bundle, by service or application
   SshSettings ssh;
   std::vector<HostName> registry_hosts;  // 1, 3, 5 or 7; has its default with etcd too
+  // No `registry.hosts`: those found a new registry, and an existing one keeps its members.
+  bool has_default_registry = false;
   RegistryEngine registry_engine = RegistryEngine::kBuiltin;
   std::optional<EtcdSettings> etcd;  // always set for kEtcd; may be set for kBuiltin, to migrate
   ServeSettings serve;

@@ -41,6 +41,7 @@ struct ServeSettings {
   bool behind_proxy = false;
   std::vector<std::string> allowed_hosts;  // accepted Host names, in lower case and without a port
   std::optional<HttpRoute> route;          // a route of kIngressService
+  bool names_hosts = false;                // else `hosts` are those of the registry
 };
 
 enum class LeaderEvent {

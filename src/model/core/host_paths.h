@@ -242,6 +242,11 @@ inline std::string shimDir(std::string_view root) { return join(root, "shim"); }
 inline std::string ipv4ChoiceFile(std::string_view root) {
   return join(shimDir(root), "chose-ipv4");
 }
+// What protocol/cluster_facts.h has stored.
+inline std::string clusterReleaseFile(std::string_view root) {
+  return join(shimDir(root), "cluster-release");
+}
+inline std::string peersFile(std::string_view root) { return join(shimDir(root), "peers.json"); }
 // flock(2)ed while the shim is placed or upgraded.
 inline std::string bootstrapLock(std::string_view root) {
   return join(shimDir(root), "bootstrap.lock");

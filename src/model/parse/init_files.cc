@@ -16,15 +16,12 @@ constexpr std::string_view kClusterHead =
 
 cluster: demo
 
-# clusterctl's directory on each host. A user without root can use a path in the home directory.
-# With root or `become: sudo`, /opt/clusterctl is the usual choice.
-root: ~/.clusterctl
+# clusterctl's directory on each host. The default needs root, or sudo without a password.
+# Without either, use a path in the home directory. All services then run as the login.
+# root: ~/.clusterctl
 
 # The release store on this machine, relative to this file.
 releases: ../releases
-
-# After a deploy, hosts keep this many releases of the service, and all that a rollback needs.
-keep_releases: 10
 
 # clusterctl uses ssh_config, ssh-agent and known_hosts as ssh does. Settings here override them.
 # ssh: {user: deploy, port: 22, identity_file: ~/.ssh/id_ed25519, connect_timeout: 5s, become: sudo}
@@ -42,7 +39,7 @@ groups:
 
 constexpr std::string_view kClusterEnd = R"("]
 
-# The registry members: 1, 3, 5 or 7 hosts. The default is the first three.
+# The registry members: 1, 3, 5 or 7 hosts. By default, three that share no rack or zone.
 # registry: {hosts: "host[1-3]"}
 
 # The range from which `auto` ports are chosen.
@@ -77,8 +74,8 @@ config:
 env:
   HELLO_FROM: "{{instance.name}} on {{host.name}}"
 
-# `ready` decides when an instance has started; without it, running for a moment is enough.
-# `live` is checked from then on. The instance is restarted after `failures` consecutive failures.
+# `ready` decides whether an instance gets clients; without it, listening on a port is enough.
+# An instance that keeps failing `live` is restarted.
 # health: {ready: {tcp: main}, live: {tcp: main}}
 
 # Limits for all processes of an instance together.
@@ -143,7 +140,7 @@ std::vector<InitFile> initFiles(const std::string& host, const std::string& sett
 std::string oneHostCluster(const std::string& name, const std::string& host,
                            const std::string& releases, const std::string& settings) {
   return fmt::format(
-      "cluster: {}\nroot: /opt/clusterctl\nreleases: {}\nkeep_releases: 10\n"
+      "cluster: {}\nroot: /opt/clusterctl\nreleases: {}\n"
       "ssh: {{become: sudo}}\nhosts:\n  {}: {}\n",
       name, releases, host, settings);
 }

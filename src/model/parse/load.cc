@@ -6,6 +6,7 @@
 
 #include "base/digest.h"
 #include "model/config/defaults.h"
+#include "model/config/failure_domains.h"
 #include "model/core/node.h"
 #include "model/core/utf8.h"
 #include "model/parse/applications.h"
@@ -66,6 +67,10 @@ class Loader {
     for (const Layer& layer : layers_) loadTemplates(layer);
     for (auto& [name, manifest] : inventory_.services)
       applyDefaultReactions(manifest, inventory_.templates);
+    if (inventory_.has_default_registry) {  // the services' `spread` is known only now
+      inventory_.registry_hosts = defaultRegistryHosts(inventory_);
+      if (!inventory_.serve.names_hosts) inventory_.serve.hosts = inventory_.registry_hosts;
+    }
     // A half-read cluster makes every name in the services look unknown.
     if (cluster_read_) checkInventory(inventory_, services_read_, problems_, warnings_);
     std::sort(inventory_.files.begin(), inventory_.files.end());

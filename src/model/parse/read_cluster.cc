@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <set>
 
+#include "model/config/failure_domains.h"
 #include "model/core/host_paths.h"
 #include "model/core/node_set.h"
 #include "model/parse/read_alerts.h"
@@ -148,9 +149,14 @@ class ClusterReader {
     if (const Node* releases = map_.find("releases"))
       inventory_.releases =
           readLocalPath(*releases, "releases", problems_).value_or(inventory_.releases);
-    if (const Node* keep = map_.find("keep_releases"))
-      inventory_.keep_releases = static_cast<size_t>(
-          readInteger(*keep, "keep_releases", 1, 10'000, problems_).value_or(0));
+    if (const Node* keep = map_.find("keep_releases")) {
+      inventory_.sets_keep_releases = true;
+      inventory_.keep_releases =
+          keep->text() == "all"
+              ? 0
+              : static_cast<size_t>(
+                    readInteger(*keep, "keep_releases", 1, 10'000, problems_).value_or(0));
+    }
     if (const Node* required = map_.find("require_committed"))
       inventory_.require_committed =
           readTruth(*required, "require_committed", problems_).value_or(true);
@@ -316,7 +322,6 @@ class ClusterReader {
   }
 
   void readRegistry() {
-    std::vector<HostName>& members = inventory_.registry_hosts;
     if (const Node* node = map_.find("registry")) {
       MapReader registry(*node, "cluster:registry", problems_);
       const Node* hosts = node->find("engine") != nullptr
@@ -326,10 +331,8 @@ class ClusterReader {
       registry.finish();
       if (hosts != nullptr) return readRegistryHosts(*hosts);
     }
-    // An even number would need as many for a majority as the next odd one.
-    const size_t count = inventory_.host_order.size() >= 3 ? 3 : 1;
-    for (size_t i = 0; i < std::min(count, inventory_.host_order.size()); ++i)
-      members.push_back(inventory_.host_order[i]);
+    inventory_.has_default_registry = true;
+    inventory_.registry_hosts = defaultRegistryHosts(inventory_);
   }
 
   // Without duplicates; unknown hosts are reported and kept.
@@ -353,6 +356,7 @@ class ClusterReader {
     if (node == nullptr) return;
     MapReader serve(*node, "cluster:serve", problems_);
     if (const Node* hosts = serve.find("hosts")) {
+      inventory_.serve.names_hosts = true;
       inventory_.serve.hosts = readHostList(*hosts, "serve.hosts");
       if (hosts->isSequence() && hosts->items().empty())
         problems_.add(hosts->where(), "serve.hosts: the list is empty",

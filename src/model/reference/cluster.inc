@@ -55,14 +55,23 @@ R"json({
    ]
   },
   "keep_releases": {
-   "description": "After each successful deploy, hosts keep this many releases of the service, and all that are still needed. It also limits old specs and secrets, and the builds of a bare `deploy` in the local store. `init` sets it to 10. Default: all are kept.",
-   "type": [
-    "integer",
-    "string"
-   ],
-   "minimum": 1,
-   "maximum": 10000,
-   "pattern": "^(0|[1-9][0-9]*)$"
+   "description": "After each deploy, hosts keep this many releases of the service, and all that are still needed. It also limits old specs and secrets, and the builds of a bare `deploy` in the local store. `all` removes nothing. Default: `10`.",
+   "anyOf": [
+    {
+     "type": [
+      "integer",
+      "string"
+     ],
+     "minimum": 1,
+     "maximum": 10000,
+     "pattern": "^(0|[1-9][0-9]*)$"
+    },
+    {
+     "enum": [
+      "all"
+     ]
+    }
+   ]
   },
   "require_committed": {
    "description": "Refuses to deploy, apply or send to the masters an inventory that has uncommitted changes, or is not in git. Default: `false`.",

@@ -108,6 +108,12 @@ class TagScanner {
     if (sign == '^') tag.kind = TagKind::kInverted;
     if (sign == '/') tag.kind = TagKind::kClose;
     if (sign == '&' || tag.kind != TagKind::kVariable) content = trimmed(content.substr(1));
+    if (const size_t bar = content.rfind('|'); tag.kind == TagKind::kVariable &&
+                                               bar != std::string_view::npos &&
+                                               trimmed(content.substr(bar + 1)) == "raw") {
+      tag.is_raw = true;
+      content = trimmed(content.substr(0, bar));
+    }
     if (const size_t bar = content.find('|');
         tag.kind == TagKind::kVariable && bar != std::string_view::npos) {
       const std::string_view filter = trimmed(content.substr(bar + 1));
@@ -124,7 +130,7 @@ class TagScanner {
                                        content.find('|') == std::string_view::npos
                                            ? "{{port.main}}"
                                            : "{{vars.name | xml}}, with one of the filters "
-                                             "urlencode, urlhost, xml and json",
+                                             "urlencode, urlhost, xml, json and raw",
                                        "{{, switch delimiters with {{=<% %>=}} or copy the file "
                                        "with `file:`"));
     link(std::move(tag));

@@ -23,6 +23,7 @@ struct Tag {
   size_t end = 0;
   size_t partner = 0;  // index of the closing tag, and the inverse; of others: itself
   TagFilter filter = TagFilter::kNone;
+  bool is_raw = false;  // `| raw`, also after a filter, accepts a secret where it may do harm
 };
 
 // In the order of the text. What is wrong (unclosed tags, partials, invalid

@@ -4,6 +4,8 @@
 
 #include "ops/core/command_snapshot.h"
 #include "ops/core/probe.h"
+#include "ops/state/cluster_release.h"
+#include "ops/state/history.h"
 #include "protocol/host_room.h"
 #include "protocol/staging.h"
 #include "release/automatic_builds.h"
@@ -66,6 +68,41 @@ Result<std::set<std::string>> removeAllExcept(const Effects& effects,
   return used;
 }
 
+// What `release prune` keeps, and what a host may have for another reason than a past deploy.
+// `hosted` is in the order of arrival.
+Result<std::set<std::string>> versionsToRetain(Operation& seen, const Desired& desired,
+                                               const std::vector<HostedRelease>& hosted) {
+  const Inventory& inventory = seen.inventory();
+  std::vector<std::string> versions;
+  std::ranges::transform(hosted, std::back_inserter(versions), &HostedRelease::version);
+  std::set<std::string> kept = versionsToKeep(desired, versions, inventory.keep_releases);
+  CCTL_TRY(const ClusterRelease cluster, readClusterRelease(seen.registers));
+  const auto running = std::ranges::find(hosted, desired.version, &HostedRelease::version);
+  std::optional<History> history;
+  for (const HostedRelease& one : hosted) {
+    // Nobody has planned for its removal, so a host may have the only copy.
+    if (!inventory.sets_keep_releases && (cluster.release.empty() || one.arrived < cluster.since))
+      kept.insert(one.version);
+    const bool is_passed_over =
+        inventory.sets_keep_releases && running != hosted.end() && one.arrived < running->arrived;
+    if (kept.contains(one.version) || is_passed_over ||
+        std::ranges::count(desired.good, one.version, &GoodSpec::version) > 0)
+      continue;
+    if (!history) {
+      CCTL_TRY(history, readHistory(seen.registers, one.service, kHistoryKept));
+    }
+    // `release push` has staged it, if no deploy has tried it since it arrived.
+    const std::vector<HistoryEntry>& entries = history->entries;
+    const auto has_tried = [&](const HistoryEntry& entry) {
+      return entry.change.to == one.version;
+    };
+    if ((entries.empty() || entries.front().number == 1 || entries.front().ended < one.arrived) &&
+        std::ranges::none_of(entries, has_tried))
+      kept.insert(one.version);
+  }
+  return kept;
+}
+
 // Returns the service's desired state afterwards.
 Result<Desired> pruneToRetained(const Effects& effects, const std::vector<HostName>& hosts,
                                 bool has_skipped_hosts) {
@@ -74,7 +111,7 @@ Result<Desired> pruneToRetained(const Effects& effects, const std::vector<HostNa
   const ServiceName application = inventory.applicationOf(effects.service());
   HostErrors missed;  // ignored, because a later deploy prunes these hosts
   std::vector<HostedRelease> hosted;
-  registry::ReadSet wanted{.keys = {"desired/" + effects.service().str()}};
+  registry::ReadSet wanted{.keys = {"desired/" + effects.service().str(), kClusterReleaseKey}};
   for (const ServiceName& process : inventory.processesOf(application))
     wanted.keys.insert("desired/" + process.str());
   Result<std::unique_ptr<CommandSnapshot>> snapshot;
@@ -87,9 +124,11 @@ Result<Desired> pruneToRetained(const Effects& effects, const std::vector<HostNa
   std::set<std::string> kept;
   for (const ServiceName& process : inventory.processesOf(application)) {
     CCTL_TRY(const Desired desired, readDesired(seen, process));
-    kept.merge(process == effects.service()
-                   ? versionsToRetain(desired, hosted, inventory.keep_releases)
-                   : versionsToKeep(desired, {}, inventory.keep_releases));
+    kept.merge(versionsToKeep(desired, {}, inventory.keep_releases));
+    if (process == effects.service()) {
+      CCTL_TRY(auto retained, versionsToRetain((*snapshot)->operation(), desired, hosted));
+      kept.merge(retained);
+    }
     if (!prunes_hosts) kept.merge(versionsToKeep(desired, {}, desired.good.size()));
   }
   if (prunes_hosts) {
@@ -128,18 +167,6 @@ std::vector<std::string> specsToKeep(const Desired& desired) {
   if (desired.targets.open) specs.push_back(desired.targets.open->target.spec);
   for (const GoodSpec& good : desired.good) specs.push_back(good.spec);
   return specs;
-}
-
-std::set<std::string> versionsToRetain(const Desired& desired,
-                                       const std::vector<HostedRelease>& hosted, size_t keep) {
-  std::vector<std::string> versions;
-  std::ranges::transform(hosted, std::back_inserter(versions), &HostedRelease::version);
-  std::set<std::string> kept = versionsToKeep(desired, versions, keep);
-  const auto running = std::ranges::find(hosted, desired.version, &HostedRelease::version);
-  for (const HostedRelease& one : hosted)
-    if (running == hosted.end() || !one.arrived || one.arrived >= running->arrived)
-      kept.insert(one.version);
-  return kept;
 }
 
 void pruneAfterDeploy(const Effects& effects, bool names_version) {

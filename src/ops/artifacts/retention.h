@@ -18,11 +18,6 @@ std::set<std::string> versionsToKeep(const Desired& desired, const std::vector<s
 // Pure. The digests of the specs that run, that are rolling out, or that a rollback may need.
 std::vector<std::string> specsToKeep(const Desired& desired);
 
-// Pure. What `release prune` keeps, and all that has arrived after the deployed release, because a
-// pipeline may be about to deploy it. `hosted` is in the order of arrival.
-std::set<std::string> versionsToRetain(const Desired& desired,
-                                       const std::vector<HostedRelease>& hosted, size_t keep);
-
 // Prunes the hosts that the command has contacted. It only warns of a failure. A change that names
 // no version adds only a spec, and removes only specs.
 void pruneAfterDeploy(const Effects& effects, bool names_version);

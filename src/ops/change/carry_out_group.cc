@@ -34,6 +34,7 @@
 #include "ops/masters/checkout_push.h"
 #include "ops/plan/host_fault.h"
 #include "ops/plan/rollback_targets.h"
+#include "ops/ports/peers.h"
 #include "ops/runs/deploy_hooks.h"
 #include "ops/runs/one_off.h"
 #include "ops/serving_checks/dependent_minimum.h"
@@ -209,6 +210,11 @@ Result<void> prepareHosts(GroupRun& run, Change& change, const WantedService& wa
   hosts.insert(planned.intent.hosts.begin(), planned.intent.hosts.end());
   if (!planned.plan.empty())
     pushHostSettings(change.observer(), inUseAmong(operation.fleet, hosts), run.wanted.settings);
+  if (wanted.from_checkout && !planned.plan.empty()) {
+    const std::vector<HostName> targets = hostsOf(planned.intent.reachable());
+    pushPeers(operation, targets);
+    if (operation.secrets.runs_sources) std::ignore = pushClusterRelease(operation, targets);
+  }
   CCTL_CHECK(checkViewsFor(operation, planned));
   CCTL_CHECK(requireMinServing(operation, planned, Patience::kWaits));
   CCTL_CHECK(requireData(Effects(operation, change.lease(wanted.service)), planned));
@@ -277,10 +283,6 @@ void runCommandsAfter(GroupRun& run, const Change& change, const std::vector<Pla
                                             plans[i].intent.setting, where);
     outcome.post_deploy = result ? *result : failureOf(where.instance, where.host, result.error());
   }
-  for (size_t i = 0; i < plans.size(); ++i)
-    if ((services[i].names_version || services[i].from_checkout) && !run.outcomes[i].post_deploy)
-      pruneAfterDeploy(Effects(run.operation, change.lease(services[i].service)),
-                       services[i].names_version);
 }
 
 // Some programs, such as Redis, write their first file only when they stop.
@@ -383,6 +385,9 @@ void followUpCommits(GroupRun& run, const Change& change, const std::vector<Plan
       first.from_job && !committed.empty())
     sendJobSettings(operation, *first.inventory, *first.from_job);
   if (!has_failure) runCommandsAfter(run, change, plans);
+  for (const WantedService& one : run.wanted.services)
+    if ((one.names_version || one.from_checkout) && !operation.isCancelled())
+      pruneAfterDeploy(Effects(operation, change.lease(one.service)), one.names_version);
   for (size_t i = 0; i < plans.size(); ++i)
     run.outcomes[i].backups = makeFirstBackups(operation, plans[i], done[i]);
 }

@@ -38,8 +38,9 @@ Result<void> warnIfExposed(Operation& operation, const Manifest& manifest) {
              askHost<protocol::DoctorReply>(operation.fleet, endpoint.host,
                                             protocol::DoctorRequest{}, operation.cancel));
     for (const auto& [name, port] : endpoint.ports)
-      for (const std::string& text : describeExposedPorts(
-               manifest, {{name, port}}, {(*host)->hello.addresses, reply.listeners}))
+      for (const std::string& text :
+           describeExposedPorts(manifest, {{name, port}},
+                                {(*host)->hello.addresses, reply.listeners, reply.guarded_ports}))
         if (!isBehindFirewall(operation.inventory(), **host, port, operation.cancel))
           operation.warnOnce(endpoint.host.str(), text);
     break;

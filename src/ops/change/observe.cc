@@ -15,6 +15,7 @@
 #include "ops/change/observe_sharing.h"
 #include "ops/change/origin.h"
 #include "ops/change/rotated_secrets.h"
+#include "ops/change/secret_tags.h"
 #include "ops/change/storage_edits.h"
 #include "ops/core/contacts.h"
 #include "ops/data/data_copy.h"
@@ -122,15 +123,12 @@ Result<void> observeOrigin(Operation& operation, const Wanted& all, const Wanted
     seen.deployed_procfile = readCommits(operation.registers, wanted.service)
                                  .value_or(CommitLog())
                                  .procfileOf(desired.version);
-  // Going back would stop a stateful instance, or move it.
-  const bool costs_outage =
-      wanted.stateful && !wanted.names_version && !seen.planned.plan.waves.empty();
-  if ((wanted.yields_to_colleagues || costs_outage) &&
+  if (wanted.yields_to_colleagues &&
       (!wanted.names_version || !seen.other_changes || !seen.other_changes->empty()))
     seen.undone = findReplacedFiles(operation, wanted.manifest()).value_or(ChangesOfOthers());
   if (seen.undone.empty()) seen.other_commit = findOtherCommit(operation, wanted, intent, desired);
   if (!seen.undone.empty() || seen.other_commit) return {};
-  if (!wanted.yields_to_colleagues)
+  if (wanted.may_restore_secrets)
     seen.restores_secret =
         !findReplacedSecrets(operation, wanted.service, intent.setting.context->secrets)
              .value_or(ChangesOfOthers())
@@ -170,6 +168,7 @@ Result<SeenPlan> observeRollout(Operation& operation, const Wanted& all,
     CCTL_TRY(const Desired desired, readDesired(operation.registers, wanted.service));
     CCTL_TRY(seen.values, surveyValues(operation, intent.setting, intent.instances, desired));
     intent.setting.values = seen.values.revision;
+    if (wanted.from_checkout) CCTL_CHECK(checkSecretTags(operation, intent, desired));
   }
   CCTL_CHECK(planWithAdvice(operation, all, wanted, intent, seen));
   CCTL_CHECK(checkUserIsChosen(operation, wanted, seen.planned));

@@ -65,10 +65,18 @@ Result<void> removeMasterFiles(Operation& operation, const Connections& hosts) {
   return checkAllSucceeded(hosts, doForEach(operation.fleet, hosts, remove));
 }
 
-Result<std::vector<HostName>> chooseMasterHosts(Operation& operation) {
+// Without either list of hosts in the inventory, installed masters stay where they are.
+Result<std::vector<HostName>> wantedMasterHosts(Operation& operation) {
   const Inventory& inventory = operation.inventory();
-  std::vector<HostName> hosts =
-      inventory.serve.hosts.empty() ? inventory.registry_hosts : inventory.serve.hosts;
+  if (inventory.serve.names_hosts || !inventory.has_default_registry) return inventory.serve.hosts;
+  CCTL_TRY(const MasterRecord record, readMasterRecord(operation.registers));
+  std::vector<HostName> hosts = inventory.host_order;
+  std::erase_if(hosts, [&](const HostName& host) { return !record.keys.contains(host); });
+  return hosts.size() == inventory.serve.hosts.size() ? hosts : inventory.serve.hosts;
+}
+
+Result<std::vector<HostName>> chooseMasterHosts(Operation& operation) {
+  CCTL_TRY(std::vector<HostName> hosts, wantedMasterHosts(operation));
   CCTL_TRY(const std::set<HostName> drained, readDrained(operation.registers));
   for (const HostName& host : drained)
     if (std::erase(hosts, host) > 0)
@@ -229,6 +237,7 @@ Result<MastersOutcome> installMasters(Operation& operation, const MastersRequest
   operation.events.phase("connecting to " + counted(inventory.hosts.size(), "host"));
   operation.fleet.begin(inventory.registry_hosts, Need::kPlaced);
   operation.fleet.begin(allHosts(inventory), Need::kPlaced);
+  CCTL_CHECK(checkNotOutdated(operation, [](const std::string&) { return true; }));
   CCTL_TRY(const ReleaseSource release,
            releaseOfProgram(ServiceName(kMasterService), request.program, operation.cancel));
 
@@ -238,6 +247,11 @@ Result<MastersOutcome> installMasters(Operation& operation, const MastersRequest
                                                     request.skip_unreachable ? kAnyNumber : 0));
   outcome.skipped = all.skipped;
   CCTL_TRY(outcome.masters, chooseMasterHosts(operation));
+  const auto is_skipped = [&](const HostName& host) {
+    return std::ranges::count(all.skipped, host) > 0;
+  };
+  if (request.drops_unreachable && !std::ranges::all_of(outcome.masters, is_skipped))
+    std::erase_if(outcome.masters, is_skipped);
   CCTL_TRY(const Connections masters, requireHosts(operation, outcome.masters));
   const bool as_root = std::all_of(masters.begin(), masters.end(),
                                    [](const HostConnection* host) { return host->hello.uid == 0; });
@@ -345,8 +359,9 @@ Result<bool> needsNewInstall(Operation& operation) {
   CCTL_TRY(const Spec deployed, fetchSpec(operation, service, desired.spec_digest,
                                           hostsOf(placementOf(service, desired))));
   CCTL_TRY(const Bundle bundle, makeBundle(inventory, {}, operation.cancel));
-  CCTL_TRY(const Spec wanted, masterSpec(inventory.serve, inventory.serve.hosts, deployed.version,
-                                         false, certificateDigest(bundle)));
+  CCTL_TRY(const std::vector<HostName> hosts, wantedMasterHosts(operation));
+  CCTL_TRY(const Spec wanted,
+           masterSpec(inventory.serve, hosts, deployed.version, false, certificateDigest(bundle)));
   CCTL_TRY(const std::set<HostName> drained, readDrained(operation.registers));
   const auto inputs = [&](const Manifest& of) {
     std::set<HostName> hosts = drained;

@@ -13,6 +13,7 @@ struct MastersRequest {
   Millis lock_wait{0};
   bool skip_unreachable = false;
   std::string evidence{};
+  bool drops_unreachable = false;  // a skipped host gets no master, in place of an error
 };
 
 struct MastersOutcome {

@@ -121,7 +121,7 @@ Result<void> installPackages(HostPool& hosts, const HostName& host,
     return fail(Code::kFailed, "{} has neither apt-get nor dnf; install {} yourself", host, names);
   CCTL_TRY(HostConnection * connection, hosts.awaitSession(host));
   const bool is_root = connection->linkInfo().user == "root";
-  if (!is_root && hosts.inventory().hosts.at(host).ssh.become != Become::kSudo)
+  if (!is_root && hosts.inventory().hosts.at(host).ssh.become == Become::kNone)
     return fail(Code::kFailed, "{}: installing {} needs root; set `ssh: {{become: sudo}}`", host,
                 names);
   hosts.events().step(host.str(), "installing " + names);

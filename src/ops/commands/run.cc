@@ -119,7 +119,8 @@ Result<ReleaseSource> releaseForRun(Operation& operation, const RunCommandReques
 }
 
 Result<protocol::RunResult> runMasked(Operation& operation, const RunCommandRequest& request,
-                                      const HostName& host, const OneOffRendering& rendering) {
+                                      RunCommandOutcome& outcome,
+                                      const OneOffRendering& rendering) {
   std::map<char, OutputMask> masks;
   const auto pass_on = [&](char stream, const std::string& bytes) {
     if (request.on_output && !bytes.empty()) request.on_output(stream, bytes);
@@ -132,9 +133,11 @@ Result<protocol::RunResult> runMasked(Operation& operation, const RunCommandRequ
   run.inside = request.inside;
   run.input = request.input != nullptr;
   if (run.input) run.terminal = request.input->terminal();
-  auto result = runOneOff(operation, host, run,
+  auto result = runOneOff(operation, outcome.host, run,
                           request.masks_secrets ? mask_output : request.on_output, request.input);
   for (auto& [stream, mask] : masks) pass_on(stream, mask.finish());
+  if (const auto out = masks.find(protocol::kRunStdout); out != masks.end())
+    outcome.masked_stdout = out->second.hasMasked();
   if (std::any_of(masks.begin(), masks.end(),
                   [](const auto& one) { return one.second.hasMasked(); }))
     operation.events.warning("",
@@ -193,7 +196,7 @@ Result<RunCommandOutcome> runCommand(Operation& operation, const RunCommandReque
   ChangeRecord record = newRecord(operation, ChangeRecord::kRunsCommand, randomHex(8));
   record.signed_by = release.signers;
   operation.reached("run");
-  auto result = runMasked(operation, request, where.host, rendering);
+  auto result = runMasked(operation, request, outcome, rendering);
   ChangeEnd end =
       result ? ChangeEnd{result->succeeded() ? Ending::kDone : Ending::kFailed, runEndText(*result)}
              : ChangeEnd::of(result.error());

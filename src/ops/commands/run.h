@@ -28,6 +28,7 @@ struct RunCommandOutcome {
   HostName host{};
   Version version{};
   std::optional<protocol::RunResult> result{};  // nullopt for a dry run
+  bool masked_stdout = false;
 };
 
 // Blocks until the command has ended, and records it in the history. It takes no lock, so that a

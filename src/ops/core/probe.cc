@@ -9,6 +9,7 @@ Result<HostReport> probeHostStatus(HostConnection& host, const std::string& serv
                                    const CancelToken* cancel) {
   HostReport report;
   report.address = host.published_address;
+  report.shim_version = host.hello.version;
   const auto on_item = [&](const protocol::Frame& frame, ShimClient::Upload&) -> Result<void> {
     CCTL_TRY(auto status, protocol::decodeReply<protocol::InstanceStatus>(frame.payload));
     report.instances.push_back(std::move(status));

@@ -4,6 +4,7 @@
 #include <nlohmann/json.hpp>
 
 #include "base/digest.h"
+#include "model/config/defaults.h"
 #include "model/config/limits.h"
 #include "model/config/spec.h"
 #include "model/core/host_paths.h"
@@ -62,6 +63,8 @@ void encodeManifest(const Inventory& inventory, const Manifest& manifest,
     if (port.socket) spec.sockets.push_back(port.name);
   for (const Port& port : manifest.ports)
     if (port.udp) spec.udp_ports.push_back(port.name);
+  for (const Port& port : manifest.ports)
+    if (isGuardedPort(manifest, port)) spec.internal_ports.push_back(port.name);
   spec.start_timeout = manifest.health.start_timeout;
   spec.may_start_late = manifest.health.may_start_late;
   for (const ServiceLink& link : manifest.links)

@@ -26,6 +26,8 @@ std::string linesToKeep(const protocol::LayerDatabases& all, const Manifest* man
 // For StorageUse::named_paths.
 std::vector<std::string> storagePathsNamedBy(const Inventory& inventory, const Manifest& manifest);
 
-}  // namespace cctl::ops
-// Its manifest does not say whether the files in its data directory matter.
+// Its manifest does not say whether the files in its data directory matter. This also holds
+// for a spec with the defaults of 0.11.0, because stopping first changes no process that runs.
 bool mayHideState(const Manifest& manifest);
+
+}  // namespace cctl::ops

@@ -115,6 +115,8 @@ Remedies forFinding(const Inventory& inventory, const Finding& finding) {
     case Trouble::kOtherDisk:
     case Trouble::kEtcd:
       return {stepOf(Remedy::kSeeRegistry)};
+    case Trouble::kQuorumInOneDomain:
+      return byHand("move a member elsewhere: clusterctl registry members replace OLD NEW");
     case Trouble::kNoQuorum:
       return {regainQuorumStep(), onlyAfter("make sure that a majority is lost for good",
                                             commandStep("Continue with the survivors",

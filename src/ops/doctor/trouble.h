@@ -19,21 +19,22 @@
 namespace cctl::ops {
 
 enum class Trouble {
-  kUnreachable,      // detail: the error
-  kNoShim,           // detail: the error
-  kShimRefuses,      // detail: the error
-  kBrokenLink,       // detail: why nothing could start the shim again
-  kOldShim,          // detail: its build
-  kNoRegistry,       // of a registry host; detail: why
-  kOtherDisk,        // of a member of the registry; detail: why
-  kNoQuorum,         // of no host: the registry's; detail: why
-  kRegistryLost,     // of no host: by every member; detail: the error
-  kEtcd,             // of no host; detail: the error
-  kOtherMembers,     // of no host: others than the inventory says; detail: who and who
-  kMembersChanging,  // of no host; detail: the epoch
-  kNoBootHook,       // detail: why
-  kBadBootHook,      // names: what kind; detail: why it will not work
-  kLogoutRisk,       // detail: the cause and its remedy
+  kUnreachable,        // detail: the error
+  kNoShim,             // detail: the error
+  kShimRefuses,        // detail: the error
+  kBrokenLink,         // detail: why nothing could start the shim again
+  kOldShim,            // detail: its build
+  kNoRegistry,         // of a registry host; detail: why
+  kOtherDisk,          // of a member of the registry; detail: why
+  kQuorumInOneDomain,  // of no host; detail: such as "rack a"
+  kNoQuorum,           // of no host: the registry's; detail: why
+  kRegistryLost,       // of no host: by every member; detail: the error
+  kEtcd,               // of no host; detail: the error
+  kOtherMembers,       // of no host: others than the inventory says; detail: who and who
+  kMembersChanging,    // of no host; detail: the epoch
+  kNoBootHook,         // detail: why
+  kBadBootHook,        // names: what kind; detail: why it will not work
+  kLogoutRisk,         // detail: the cause and its remedy
   kDiskFull,     // detail: its path; amount: bytes free, limit: of how many; names: what fills it
   kInodesFull,   // the same in files
   kClockAhead,   // amount: milliseconds
@@ -60,3 +61,25 @@ enum class Trouble {
   kNoRestic,       // names: services with `backup` that may run there
   kNoBackup,       // of no host; names: stateful services that do not set `backup`
   kEmptyBackup,    // names: instances
+  kContainers,     // detail: what a trial start showed, in the shim's words
+  kExposedPort,    // detail: the problem and its remedy
+  kClosedPort,     // the same
+  kProblem,        // of the common list; names: its subject; detail: its cause
+  kDamaged,        // detail: what, in the shim's words
+};
+
+enum class Level { kWarning, kBad };
+
+struct Finding {
+  HostName host;  // empty: of the whole cluster
+  Trouble trouble;
+  Level level = Level::kWarning;
+  std::string detail;
+  std::vector<std::string> names;
+  uint64_t amount = 0;
+  uint64_t limit = 0;
+  Cause cause = Cause::kUnspecified;  // of the error in `detail`
+  Remedies next{};                    // if its source has chosen them; see forFinding()
+};
+
+}  // namespace cctl::ops

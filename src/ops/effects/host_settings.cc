@@ -2,8 +2,10 @@
 
 #include <algorithm>
 
+#include "base/build.h"
 #include "ops/checkout/checkout.h"
 #include "ops/core/contacts.h"
+#include "protocol/cluster_facts.h"
 
 namespace cctl::ops {
 namespace {
@@ -80,6 +82,18 @@ std::vector<Result<protocol::SettingsReply>> settingsOf(Operation& operation,
 }
 
 }  // namespace
+
+Result<void> pushClusterRelease(Operation& operation, const std::vector<HostName>& hosts) {
+  const protocol::ClusterReleaseRequest request{thisBuild().version};
+  std::vector<HostConnection*> untold = connectedOf(operation.fleet, hosts);
+  std::erase_if(untold, [&](const HostConnection* host) {
+    return !host->link || host->hello.cluster_release == request.release;
+  });
+  for (const auto& reply : callEach(
+           operation, untold, [&](const HostConnection&) -> const auto& { return request; }))
+    CCTL_CHECK(reply);
+  return {};
+}
 
 void pushHostSettings(Operation& operation, const std::vector<HostName>& hosts, CheckoutUse use) {
   if (hosts.empty() || !checkoutApplies(operation, use)) return;

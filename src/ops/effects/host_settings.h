@@ -40,4 +40,8 @@ std::map<HostName, std::string> brokenViews(Operation& operation, const ServiceN
 std::map<HostName, std::vector<std::string>> failingViews(
     Operation& operation, const std::vector<HostConnection*>& hosts);
 
+// Tells those of the hosts that do not know it yet that the cluster runs this release.
+[[nodiscard]] Result<void> pushClusterRelease(Operation& operation,
+                                              const std::vector<HostName>& hosts);
+
 }  // namespace cctl::ops

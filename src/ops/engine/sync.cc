@@ -11,6 +11,7 @@
 #include "ops/fleet/fleet_acceptors.h"
 #include "ops/ingress/ingress_steps.h"
 #include "ops/masters/checkout_push.h"
+#include "ops/ports/peers.h"
 #include "ops/rendering/deployed.h"
 #include "ops/serving_checks/replica_set.h"
 #include "ops/state/registry_care.h"
@@ -289,6 +290,7 @@ Result<SyncOutcome> syncServices(Operation& operation, bool dry_run, SyncOutcome
               std::move(outcome)};
   operation.fleet.begin(run.hosts, Need::kStarted);
   if (!dry_run) run.outcome.unsent = !sendCheckoutOrWarn(operation, operation, wholeCheckout());
+  if (!dry_run) pushPeers(operation, run.hosts);
   CCTL_TRY(const auto marks, readHostMarks(operation.registers));
   for (const auto& [host, mark] : marks)
     if (mark.draining) operation.events.warning(host.str(), mark.unfinished(host));

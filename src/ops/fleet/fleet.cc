@@ -34,23 +34,6 @@ bool isOlderShim(const protocol::HelloReply& hello) {
   return Build{hello.version, hello.commit_time} < thisBuild();
 }
 
-ssh::SshTarget targetOf(const Host& host) {
-  ssh::SshTarget target;
-  target.name = host.name.str();
-  target.address = host.address;
-  target.user = host.ssh.user;
-  target.identity_file = host.ssh.identity_file;
-  target.known_hosts = host.ssh.known_hosts;
-  target.proxy_jump = host.ssh.proxy_jump;
-  target.config_file = host.ssh.config_file;
-  if (host.ssh.port) target.port = *host.ssh.port;
-  if (host.ssh.connect_timeout) target.connect_timeout = *host.ssh.connect_timeout;
-  if (host.ssh.become == Become::kSudo) target.become = ssh::Become::kSudo;
-  if (host.ssh.engine == SshEngine::kBuiltin) target.engine = ssh::Engine::kBuiltin;
-  if (host.ssh.engine == SshEngine::kOpenssh) target.engine = ssh::Engine::kOpenssh;
-  return target;
-}
-
 Result<std::unique_ptr<Fleet>> Fleet::create(const Inventory& inventory, FleetOptions options,
                                              EventSink& events, const CancelToken* cancel) {
   std::unique_ptr<Fleet> fleet(new Fleet(inventory, std::move(options), events, cancel));
@@ -224,6 +207,17 @@ bool Fleet::noteLost(const std::vector<HostConnection*>& hosts) {
   return any;
 }
 
+// Another shim must say that the cluster runs this release. Its answer may still be on the way.
+bool Fleet::mayUpgradeRelease() const {
+  constexpr Millis kPatience{2'000};
+  constexpr Millis kPollEvery{10};
+  for (const Deadline deadline = Deadline::in(kPatience);;
+       std::this_thread::sleep_for(kPollEvery)) {
+    if (options_.upgrades_cluster || is_cluster_current_) return true;
+    if (deadline.passed()) return false;
+  }
+}
+
 Result<void> Fleet::connectShim(const Host& host, Slot& slot, const CancelToken* cancel) {
   HostConnection& connection = *slot.connection;
   // A forced command knows the root itself, and allows no probe.
@@ -240,8 +234,11 @@ Result<void> Fleet::connectShim(const Host& host, Slot& slot, const CancelToken*
     return opened;
   const bool rests =
       !opened && opened.error().code == Code::kNotFound && !hasNoShim(opened.error());
-  const bool may_place =
+  bool may_place =
       !options_.dry_run && (slot.need == Need::kPlaced || (slot.need == Need::kStarted && rests));
+  if (opened && connection.hello.cluster_release == kVersion) is_cluster_current_ = true;
+  if (opened && may_place && isOlderRelease(connection.hello.version, kVersion))
+    may_place = mayUpgradeRelease();
   if (!opened && options_.dry_run && opened.error().code == Code::kNotFound)
     return standIn(host, connection, opened.error());
   if (opened && may_place && isOlderShim(connection.hello)) opened = fail(Code::kNotFound, "older");
@@ -280,7 +277,8 @@ Result<void> Fleet::standIn(const Host& host, HostConnection& connection, const 
   CCTL_CHECK(checkRootOwner(inventory_, host.name, probe.root, ownerOfRoot(probe)));
   connection.asleep = probe.asleep;
   if (probe.shim_info && !connection.asleep) return fail(none);
-  const bool root = probe.uid == 0 || targetOf(host).become == ssh::Become::kSudo;
+  const bool root =
+      probe.uid == 0 || host.ssh.become == Become::kSudo || (!host.ssh.become && probe.needs_root);
   connection.root = probe.root;
   connection.bare = true;
   connection.hello = {};
@@ -326,6 +324,7 @@ Result<std::unique_ptr<ShimClient>> Fleet::openOn(ssh::HostLink& link, const Hos
     return fail(noShimError(name, root, answer.error()));
   if (!answer) return fail(answer.error());
   hello = std::move(*answer);
+  shim->setVersion(hello.version);
   return shim;
 }
 

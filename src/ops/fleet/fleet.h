@@ -2,6 +2,7 @@
 // time, each with its shim.
 #pragma once
 
+#include <atomic>
 #include <condition_variable>
 #include <deque>
 #include <functional>
@@ -41,6 +42,7 @@ struct FleetOptions {
   // Places and starts nothing: kPlaced is as kShim, and a host where a look over SSH finds no shim,
   // or one that does not run, has one that answers as if it were new there (HostConnection::bare).
   bool dry_run = false;
+  bool upgrades_cluster = false;  // it replaces the shims of an older cluster too
 };
 
 class Fleet final : public HostPool {
@@ -113,6 +115,7 @@ class Fleet final : public HostPool {
   [[nodiscard]] Result<std::unique_ptr<ssh::HostLink>> openLink(const Host& host,
                                                                 const CancelToken* cancel);
   [[nodiscard]] Result<void> connect(const Host& host, Slot& slot, const CancelToken* cancel);
+  bool mayUpgradeRelease() const;
   [[nodiscard]] Result<void> connectShim(const Host& host, Slot& slot, const CancelToken* cancel);
   [[nodiscard]] Result<void> openShim(HostConnection& connection, const CancelToken* cancel);
   [[nodiscard]] static Result<std::unique_ptr<ShimClient>> openOn(ssh::HostLink& link,
@@ -137,6 +140,7 @@ class Fleet final : public HostPool {
   CancelToken closing_;  // only with the fleet
   std::shared_ptr<ssh::SshContext> context_;
 
+  std::atomic<bool> is_cluster_current_ = false;
   mutable std::mutex mutex_;
   std::condition_variable changed_;
   std::deque<HostName> queue_;

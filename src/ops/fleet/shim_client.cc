@@ -8,7 +8,9 @@
 #include <deque>
 #include <utility>
 
+#include "base/build.h"
 #include "base/fd.h"
+#include "protocol/cluster_facts.h"
 
 namespace cctl::ops {
 
@@ -110,6 +112,11 @@ void ShimClient::close(const std::string& why) {
 std::optional<Error> ShimClient::failure() const {
   const std::lock_guard lock(mutex_);
   return broken_;
+}
+
+Result<void> ShimClient::checkTakes(std::string_view op) const {
+  if (!isOlderRelease(version_, thisBuild().version) || !protocol::isNewWork(op)) return {};
+  return fail(Code::kRefused, "{}", upgradeClusterText(host_, version_));
 }
 
 void ShimClient::begin(const std::string& payload, const OnPayload& on_payload,

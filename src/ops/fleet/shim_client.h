@@ -52,6 +52,7 @@ class ShimClient {
   [[nodiscard]] Result<Reply> call(const Request& request, Deadline deadline,
                                    const CancelToken* cancel = nullptr, OnItem on_item = {},
                                    Millis each = Millis(0)) {
+    CCTL_CHECK(checkTakes(protocol::opOf<Request>()));
     auto payload = exchange(protocol::encodeRequest(request), deadline, cancel, on_item, each);
     if (!payload) return fail(payload.error());
     auto reply = protocol::decodeReply<Reply>(*payload);
@@ -63,6 +64,8 @@ class ShimClient {
   // the link's thread, where it must not block, or before this returns.
   template <typename Reply, typename Request>
   void send(const Request& request, std::function<void(Result<Reply>)> on_reply) {
+    if (const Result<void> takes = checkTakes(protocol::opOf<Request>()); !takes)
+      return on_reply(fail(takes.error()));
     begin(protocol::encodeRequest(request),
           [host = host_, on_reply = std::move(on_reply)](const Result<std::string>& payload) {
             if (!payload) return on_reply(fail(payload.error()));
@@ -91,12 +94,16 @@ class ShimClient {
   // Fails every request under way and every later one. Not for the link's thread.
   void close(const std::string& why);
 
+  // Call it before other threads use this. A shim of an older release then gets no new work.
+  void setVersion(std::string version) { version_ = std::move(version); }
+
   const std::string& host() const { return host_; }
   // Why nothing can be asked any more; none: it can.
   std::optional<Error> failure() const;
 
  private:
   struct Waiter;
+  [[nodiscard]] Result<void> checkTakes(std::string_view op) const;
   [[nodiscard]] Result<std::string> exchange(const std::string& payload, Deadline deadline,
                                              const CancelToken* cancel, const OnItem& on_item,
                                              Millis each);
@@ -116,6 +123,7 @@ class ShimClient {
 
   std::unique_ptr<ssh::Stream> stream_;
   const std::string host_;
+  std::string version_;
   protocol::FrameDecoder decoder_;  // touched by the link's thread only
 
   std::mutex holding_;  // guards these two

@@ -28,6 +28,7 @@ Result<ssh::BootstrapResult> installShim(const Inventory& inventory, const ShimI
   request.shim_version = install.shim.version;
   request.shim_commit_time = thisBuild().commit_time;
   if (host.ssh.become == Become::kSudo) request.become = ssh::Become::kSudo;
+  request.sudo_if_needed = !host.ssh.become;
   request.force = install.force;
   const size_t at_once = std::min(install.forks, inventory.hosts.size());
   const size_t size = std::max(request.shim.size(), request.shim_aarch64.size());

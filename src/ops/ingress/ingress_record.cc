@@ -76,11 +76,7 @@ Result<IngressRecord> editIngressRecord(registry::Registers& registers,
     IngressRecord after = before;
     CCTL_CHECK(edit(after));
     if (after == before) return after;
-    const JsonText value =
-        after == IngressRecord()
-            ? JsonText()
-            : keepUnknownFields(stored.value, encodeIngressRecord(before),
-                                encodeIngressRecord(after), {"host", "path", "service"});
+    const JsonText value = after == IngressRecord() ? JsonText() : encodeIngressRecord(after);
     CCTL_TRY(const auto reply, registers.write(kIngressKey, stored.revision, value));
     if (reply.swapped) return after;
     stored = reply.current;

@@ -17,8 +17,8 @@ std::set<HostName> findUnlistedHosts(Operation& operation, const Planned& planne
 // Names `shared` files of each instance that would move without them, because it is not stateful.
 std::map<InstanceId, std::string> findLeavingFiles(FileSurvey& survey, const Planned& planned);
 
-}  // namespace cctl::ops
-
 // Sets ObservedInstance::has_lasting_files of the instances that the plan would run twice. True if
 // it must be made again.
 bool markLastingFiles(Operation& operation, Planned& planned);
+
+}  // namespace cctl::ops

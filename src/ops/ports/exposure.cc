@@ -1,9 +1,6 @@
 #include "ops/ports/exposure.h"
 
-#include <arpa/inet.h>
-
 #include <algorithm>
-#include <array>
 
 #include "base/url.h"
 #include "model/core/port_scope.h"
@@ -28,19 +25,6 @@ std::string publicAddressOf(int port, const HostSockets& host) {
 
 }  // namespace
 
-bool isPublicAddress(const std::string& ip) {
-  std::array<unsigned char, 16> bytes{};
-  if (::inet_pton(AF_INET6, ip.c_str(), bytes.data()) == 1)
-    return (bytes[0] & 0xe0U) == 0x20;  // 2000::/3
-  if (::inet_pton(AF_INET, ip.c_str(), bytes.data()) != 1) return false;
-  const auto is_in = [&](int first, int low, int high) {
-    return bytes[0] == first && low <= bytes[1] && bytes[1] <= high;
-  };
-  return !(is_in(0, 0, 255) || is_in(10, 0, 255) || is_in(100, 64, 127) || is_in(127, 0, 255) ||
-           is_in(169, 254, 254) || is_in(172, 16, 31) || is_in(192, 168, 168) ||
-           is_in(198, 18, 19) || bytes[0] >= 224);
-}
-
 bool isInternal(const Inventory& inventory, const Manifest& manifest) {
   if (inventory.isIngress(manifest.service)) return false;
   return !manifest.routes.empty() ||
@@ -56,7 +40,8 @@ std::vector<std::string> describeExposedPorts(const Manifest& manifest,
   std::vector<std::string> texts;
   for (const Port& port : manifest.ports) {
     if (port.is_public || isOnAllAddresses(manifest, port) || port.udp ||
-        !ports.contains(port.name))
+        !ports.contains(port.name) ||
+        std::ranges::count(host.guarded_ports, ports.at(port.name)) > 0)
       continue;
     const std::string address = publicAddressOf(ports.at(port.name), host);
     if (address.empty()) continue;

@@ -6,13 +6,11 @@
 #include <vector>
 
 #include "model/config/inventory.h"
+#include "model/core/public_address.h"
 #include "ops/core/snapshot.h"
 #include "protocol/diagnostics.h"
 
 namespace cctl::ops {
-
-// False for private, shared, link-local and loopback addresses.
-bool isPublicAddress(const std::string& ip);
 
 // Whether a link or a route leads to the service.
 bool isInternal(const Inventory& inventory, const Manifest& manifest);
@@ -20,6 +18,7 @@ bool isInternal(const Inventory& inventory, const Manifest& manifest);
 struct HostSockets {
   std::vector<std::string> addresses;
   std::vector<protocol::TcpListener> listeners;
+  std::vector<int> guarded_ports{};  // admit only the cluster's hosts
 };
 
 // "PROBLEM; REMEDY" for each port of an instance that is open on a public address, unless the

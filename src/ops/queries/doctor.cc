@@ -6,6 +6,7 @@
 
 #include "base/append.h"
 #include "base/text.h"
+#include "model/config/failure_domains.h"
 #include "model/parse/reader.h"
 #include "model/parse/schema.h"
 #include "model/place/placement.h"
@@ -159,6 +160,8 @@ class Judge {
   }
 
   bool keepsRegistry() const {
+    if (const auto& known = exam_.hello.membership; known && inventory_.has_default_registry)
+      return std::ranges::count(registry::hostsOf(known->now.members), exam_.host.str()) > 0;
     const auto& members = inventory_.registry_hosts;
     return std::find(members.begin(), members.end(), exam_.host) != members.end();
   }
@@ -232,7 +235,7 @@ class Judge {
     judgeCores(reply);
     judgeCoreSize(reply);
     appendTo(findings_, findPortOverlaps(exam_.host, inventory_.ports, services_, reply));
-    addExposedPorts({exam_.hello.addresses, reply.listeners});
+    addExposedPorts({exam_.hello.addresses, reply.listeners, reply.guarded_ports});
     judgeLimits(reply);
     appendTo(findings_, findDistributionTroubles(exam_.host, services_, reply));
     for (const std::string& problem : reply.problems) addDamage(reply, problem);
@@ -404,7 +407,12 @@ std::vector<Finding> findRegistryTroubles(const Inventory& inventory,
                           fmt::format("{} of {} members usable, {}", registry->usable(),
                                       registry->members.size(), registry->needed())));
   const std::vector<std::string> named = quorumOptionsOf(inventory).hosts;
-  if (!registry::isKeptBy(registry->membership->now, named) && !registry->membership->old)
+  std::vector<HostName> members;
+  for (const MemberReport& member : registry->members) members.emplace_back(member.member.host);
+  if (const std::string domain = findDomainOfQuorum(inventory, members); !domain.empty())
+    findings.push_back(of("", Trouble::kQuorumInOneDomain, Level::kWarning, domain));
+  if (!inventory.has_default_registry && !registry::isKeptBy(registry->membership->now, named) &&
+      !registry->membership->old)
     findings.push_back(
         of("", Trouble::kOtherMembers, Level::kBad,
            fmt::format("it is kept by {}, and registry.hosts is {}",

@@ -85,9 +85,8 @@ Result<void> changeTokens(registry::Registers& registers, const std::string& key
                           const std::function<Result<void>(ApiTokens&)>& change) {
   const auto next = [&](const protocol::RegisterValue& stored) -> Result<JsonText> {
     CCTL_TRY(ApiTokens tokens, decodeTokens(key, stored.value));
-    const JsonText understood = encodeTokens(tokens);
     CCTL_CHECK(change(tokens));
-    return keepUnknownFields(stored.value, understood, encodeTokens(tokens), {"sha256"});
+    return encodeTokens(tokens);
   };
   if (dry_run)
     CCTL_CHECK(registers.read(key).and_then(next));

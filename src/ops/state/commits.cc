@@ -131,8 +131,7 @@ Result<void> recordCommits(registry::Registers& registers, const ServiceName& se
     if (log.deploys.size() >= kDeploysWithCommits) log.deploys.erase(log.deploys.begin());
     log.deploys.push_back(deploy);
     if (const auto first = before.sourceOf(deploy.version)) log.deploys.back().source = first;
-    return keepUnknownFields(stored.value, encodeCommitLog(before), encodeCommitLog(log),
-                             {"operation"});
+    return encodeCommitLog(log);
   };
   CCTL_CHECK(registry::update(registers, commitsKey(service), next));
   return {};

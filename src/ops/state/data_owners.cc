@@ -44,14 +44,13 @@ Result<void> editDataOwners(registry::Registers& registers, const Placement& ins
                             const std::function<void(const Placed&, DataOwner&)>& edit) {
   if (instances.empty()) return {};
   const std::string key = dataOwnersKey(instances.front().instance.service);
-  CCTL_CHECK(registry::update(
-      registers, key, [&](const protocol::RegisterValue& stored) -> Result<JsonText> {
-        CCTL_TRY(const DataOwners before, decodeDataOwners(stored.value, key));
-        DataOwners after = before;
-        for (const Placed& one : instances) edit(one, after[one.instance.index]);
-        if (stored.value.isNull()) return encodeDataOwners(after);
-        return keepUnknownFields(stored.value, encodeDataOwners(before), encodeDataOwners(after));
-      }));
+  CCTL_CHECK(registry::update(registers, key,
+                              [&](const protocol::RegisterValue& stored) -> Result<JsonText> {
+                                CCTL_TRY(DataOwners after, decodeDataOwners(stored.value, key));
+                                for (const Placed& one : instances)
+                                  edit(one, after[one.instance.index]);
+                                return encodeDataOwners(after);
+                              }));
   return {};
 }
 

@@ -138,8 +138,7 @@ Result<void> advance(registry::Registers& registers, const ServiceName& service,
   const auto next = [&](const protocol::RegisterValue& value) -> Result<JsonText> {
     CCTL_TRY(const Head head, decodeHead(headKey(service), value.value));
     if (head.next > entry.number) return value.value;
-    return keepUnknownFields(value.value, encodeHead(head),
-                             encodeHead({entry.number + 1, entry.digest}));
+    return encodeHead({entry.number + 1, entry.digest});
   };
   CCTL_CHECK(registry::update(registers, headKey(service), next));
   if (entry.number > kHistoryKept) forgetEntry(registers, service, entry.number - kHistoryKept);

@@ -86,14 +86,13 @@ Result<HookRecord> readHookRecord(registry::Registers& registers, const ServiceN
 Result<void> updateHookRecord(registry::Registers& registers, const ServiceName& service,
                               const std::function<void(HookRecord&)>& change) {
   const std::string key = hookRecordKey(service);
-  CCTL_CHECK(registry::update(
-      registers, key, [&](const protocol::RegisterValue& stored) -> Result<JsonText> {
-        CCTL_TRY(HookRecord record, decodeHookRecord(stored.value, key));
-        const JsonText understood = encodeHookRecord(record);
-        change(record);
-        if (record.empty()) return JsonText{};
-        return keepUnknownFields(stored.value, understood, encodeHookRecord(record));
-      }));
+  CCTL_CHECK(registry::update(registers, key,
+                              [&](const protocol::RegisterValue& stored) -> Result<JsonText> {
+                                CCTL_TRY(HookRecord record, decodeHookRecord(stored.value, key));
+                                change(record);
+                                if (record.empty()) return JsonText{};
+                                return encodeHookRecord(record);
+                              }));
   return {};
 }
 

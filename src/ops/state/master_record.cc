@@ -69,8 +69,7 @@ Result<void> replaceMasterRecord(registry::Registers& registers, const MasterRec
     if (now.keys != expected.keys && now != next)
       return fail(Code::kConflict,
                   "another command installed or removed masters meanwhile; run this one again");
-    if (next.keys.empty() || now.keys.empty()) return encodeMasters(next);
-    return keepUnknownFields(stored.value, encodeMasters(now), encodeMasters(next));
+    return encodeMasters(next);
   };
   CCTL_CHECK(registry::update(registers, kMastersKey, change));
   return {};
@@ -82,8 +81,7 @@ Result<void> replaceBundle(registry::Registers& registers, const MasterRecord& e
       registers, kMastersKey, [&](const protocol::RegisterValue& stored) -> Result<JsonText> {
         if (decodeMasters(stored.value) != expected)
           return fail(Code::kConflict, "another command changed it meanwhile");
-        return keepUnknownFields(stored.value, encodeMasters(expected),
-                                 encodeMasters({expected.keys, bundle, expected.ecdsa_keys}));
+        return encodeMasters({expected.keys, bundle, expected.ecdsa_keys});
       }));
   return {};
 }

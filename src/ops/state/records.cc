@@ -6,6 +6,7 @@
 #include <set>
 
 #include "base/stored_format.h"
+#include "ops/state/cluster_release.h"
 #include "ops/state/packed_value.h"
 #include "protocol/define.h"
 #include "registry/register_snapshot.h"
@@ -140,15 +141,12 @@ JsonText encodeEndpoints(std::vector<Endpoint> endpoints) {
   return {dumpJson(json)};
 }
 
-// The value that replaces `stored`. An endpoint keeps its unknown fields while only its state or
-// address changes.
+// The value that replaces `stored`.
 Result<JsonText> changeEndpoints(const protocol::RegisterValue& stored,
                                  const std::function<void(std::vector<Endpoint>&)>& change) {
   CCTL_TRY(ServiceEndpoints current, decodeEndpoints(stored));
-  const JsonText understood = encodeEndpoints(current.endpoints);
   change(current.endpoints);
-  return keepUnknownFields(stored.value, understood, encodeEndpoints(std::move(current.endpoints)),
-                           {"instance", "host", "ports", "version"});
+  return encodeEndpoints(std::move(current.endpoints));
 }
 
 Result<std::string> releaseDigestIn(const protocol::RegisterValue& value) {
@@ -249,9 +247,8 @@ Result<Desired> updateDesired(registry::Registers& registers, const ServiceName&
                               const std::function<void(Desired&)>& change) {
   const auto next = [&](const protocol::RegisterValue& value) -> Result<JsonText> {
     CCTL_TRY(Desired desired, decodeDesired(value));
-    const JsonText understood = encodeDesired(desired);
     change(desired);
-    return keepUnknownFields(value.value, understood, encodeDesired(desired), {"spec"});
+    return encodeDesired(desired);
   };
   return updatePacked(registers, desiredKey(service), next).and_then(decodeDesired);
 }
@@ -277,6 +274,10 @@ Result<std::map<ServiceName, Desired>> readAllDesired(registry::Registers& regis
   CCTL_TRY(const auto names, namesBelow(batch, desiredKey({})));
   std::map<ServiceName, Desired> all;
   for (const ServiceName& service : names) {
+    if (desiredKey(service) == kClusterReleaseKey) {
+      CCTL_CHECK(readClusterRelease(batch).and_then(checkNotNewer));
+      continue;
+    }
     CCTL_TRY(all[service], readDesired(batch, service));
   }
   std::erase_if(all, [](const auto& one) {
@@ -465,9 +466,8 @@ Result<HostMark> updateHostMark(registry::Registers& registers, const HostName& 
                                 const std::function<void(HostMark&)>& change) {
   const auto next = [&](const protocol::RegisterValue& value) -> Result<JsonText> {
     CCTL_TRY(HostMark mark, decodeHostMark(value));
-    const JsonText understood = encodeHostMark(mark);
     change(mark);
-    return keepUnknownFields(value.value, understood, encodeHostMark(mark));
+    return encodeHostMark(mark);
   };
   CCTL_TRY(const protocol::RegisterValue value, registry::update(registers, hostKey(host), next));
   return decodeHostMark(value);

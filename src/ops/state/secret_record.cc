@@ -48,14 +48,12 @@ Result<uint64_t> readSecretHostsRevision(registry::Registers& registers,
 Result<void> writeSecretHosts(registry::Registers& registers, const ServiceName& service,
                               const SecretHosts& hosts) {
   const std::string key = secretRecordKey(service);
-  CCTL_CHECK(registry::update(
-      registers, key, [&](const protocol::RegisterValue& stored) -> Result<JsonText> {
-        CCTL_TRY(const SecretHosts before, decodeSecretHosts(stored.value, key));
-        if (!hosts) return JsonText{};
-        if (!before) return encodeSecretHosts(*hosts);
-        return keepUnknownFields(stored.value, encodeSecretHosts(*before),
-                                 encodeSecretHosts(*hosts));
-      }));
+  CCTL_CHECK(registry::update(registers, key,
+                              [&](const protocol::RegisterValue& stored) -> Result<JsonText> {
+                                CCTL_CHECK(decodeSecretHosts(stored.value, key));
+                                if (!hosts) return JsonText{};
+                                return encodeSecretHosts(*hosts);
+                              }));
   return {};
 }
 

@@ -131,8 +131,7 @@ Result<void> updateContentMemory(registry::Registers& registers, const ServiceNa
     ContentMemory memory = before;
     CCTL_CHECK(change(memory));
     if (memory == before) return stored.value;
-    return keepUnknownFields(stored.value, encodeContentMemory(before),
-                             encodeContentMemory(memory));
+    return encodeContentMemory(memory);
   };
   CCTL_CHECK(updatePacked(registers, supersededKey(service), next));
   return {};

@@ -111,10 +111,8 @@ Result<void> updateFailoverSwitch(registry::Registers& registers,
                                   const std::function<void(FailoverSwitch&)>& change) {
   const auto next = [&](const protocol::RegisterValue& value) -> Result<JsonText> {
     CCTL_TRY(FailoverSwitch state, decodeSupervised(value, kSwitchKey, switchFrom));
-    const JsonText understood = encodeSwitch(state);
     change(state);
-    if (value.value.isNull()) return encodeSwitch(state);
-    return keepUnknownFields(value.value, understood, encodeSwitch(state));
+    return encodeSwitch(state);
   };
   CCTL_CHECK(registry::update(registers, kSwitchKey, next));
   return {};

@@ -69,9 +69,8 @@ Result<OperationRecord> changeOperationRecords(
     const std::function<void(OperationRecords&)>& change) {
   const auto next = [&](const protocol::RegisterValue& stored) -> Result<JsonText> {
     CCTL_TRY(OperationRecords records, decodeOperationRecords(stored.value));
-    const JsonText understood = encodeOperationRecords(records);
     change(records);
-    return keepUnknownFields(stored.value, understood, encodeOperationRecords(records), {"id"});
+    return encodeOperationRecords(records);
   };
   CCTL_TRY(const protocol::RegisterValue stored,
            registry::update(registers, operationsKey(id), next));

@@ -18,6 +18,7 @@ HostView hostViewOf(const Observation& seen, const HostName& name) {
     const protocol::HostStatus& status = report->second->status;
     host.state = HostState::kUp;
     host.instances = report->second->instances;
+    host.shim_version = report->second->shim_version;
     host.cpus = status.cpus;
     host.figures.memory_total = status.memory_total;
     host.figures.disks = status.disks;

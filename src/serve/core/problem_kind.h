@@ -36,6 +36,7 @@ enum class ProblemKind {
   kRoute,
   kErrors,
   kDifference,
+  kOldShim,
   kAlert,  // an open one that no other problem explains
 };
 
@@ -44,7 +45,8 @@ inline constexpr auto kProblemKindNames = std::to_array<std::string_view>(
      "failover",     "inventory", "host",       "disk",        "registry",   "service-down",
      "primary",      "instance",  "data",       "crashing",    "crowded",    "blocked",
      "registration", "backup",    "backup-gap", "missed-run",  "rollout",    "canary",
-     "certificate",  "expiry",    "route",      "errors",      "difference", "alert"});
+     "certificate",  "expiry",    "route",      "errors",      "difference", "old-shim",
+     "alert"});
 static_assert(kProblemKindNames.size() == static_cast<size_t>(ProblemKind::kAlert) + 1);
 
 }  // namespace cctl::serve

@@ -4,6 +4,7 @@
 #include <nlohmann/json.hpp>
 
 #include "base/append.h"
+#include "base/build.h"
 #include "model/config/master_service.h"
 #include "ops/doctor/remedies_host.h"
 #include "ops/queries/outages.h"
@@ -160,6 +161,13 @@ void addHostProblems(const ClusterSummary& summary, const HostView& host,
                      ClusterProblems& problems) {
   if (host.state == HostState::kConnecting) return;
   const NextStep examine = stepOf(Remedy::kExamineHost, host.name.str());
+  if (host.state == HostState::kUp && isOlderRelease(host.shim_version, thisBuild().version)) {
+    ClusterProblem& old = problems.emplace_back(ClusterProblem{
+        ProblemKind::kOldShim, false,
+        fmt::format("its shim runs clusterctl {}, so it gets no new work", host.shim_version),
+        host.name.str()});
+    old.next = {ops::commandStep("Upgrade it", "bootstrap")};
+  }
   if (host.state == HostState::kUp) return addDiskProblem(host, examine, problems);
   ClusterProblem problem = problemOfOutage(host);
   if (host.since != WallTime{}) problem.since = host.since;

@@ -4,6 +4,7 @@
 
 #include "ops/etcd/etcd_cluster.h"
 #include "ops/fleet/fleet_acceptors.h"
+#include "ops/state/cluster_release.h"
 
 namespace cctl::serve {
 namespace {
@@ -99,7 +100,7 @@ void RegistryWatch::setInventory(const Inventory& inventory) {
 }
 
 void RegistryWatch::onChange(const std::string& key) const {
-  if (key.empty()) return on_any_();
+  if (key.empty() || key == ops::kClusterReleaseKey) return on_any_();
   for (const std::string_view prefix : {"desired/", "endpoints/"})
     if (key.starts_with(prefix)) on_service_(ServiceName(key.substr(prefix.size())));
 }

@@ -35,6 +35,10 @@ Result<void> NetworkHelpers::create() {
   CCTL_TRY(gate_, openFile(layout::kNetworkGate, O_RDWR));
   CCTL_TRY(resolver_, bindResolver());
   CCTL_TRY(ports_, bindPorts(order_.ports));
+  // A port whose filter the kernel rejects stays open, and `doctor` reports it.
+  for (const auto* entrances : {&ports_.entrances, &ports_.udp_entrances})
+    for (const Gateway::Entrance& one : *entrances)
+      std::ignore = applyPortFilter(order_.filter, one.socket);
   return links_.bind();
 }
 

@@ -7,6 +7,7 @@ namespace cctl::shim {
 CCTL_DESCRIBE(PublishedPort) {
   v("address", m.address), v("port", m.port), v("inside", m.inside), v("udp", m.udp);
 }
+CCTL_DESCRIBE(PortFilter) { v("ports", m.ports), v("admitted", m.admitted); }
 CCTL_DESCRIBE(ContainerLink) {
   v("names", m.names), v("address", m.address), v("inside", m.inside),
       v("local_port", m.local_port);
@@ -18,7 +19,8 @@ CCTL_DESCRIBE(ContainerOrder) {
   v.maybe("aliases", m.aliases), v.maybe("own_addresses", m.own_addresses);
   v("user_owns_volumes", m.user_owns_volumes), v("capabilities", m.capabilities);
   v("conf_dir", m.conf_dir), v("mounts", m.mounts), v("volumes", m.volumes), v("pasta", m.pasta);
-  v("layer_note", m.layer_note), v("ports", m.ports), v("links", m.links), v("service", m.service);
+  v("layer_note", m.layer_note), v("ports", m.ports), v("filter", m.filter), v("links", m.links),
+      v("service", m.service);
   v("read_only", m.read_only), v("tmpfs", m.tmpfs), v("host_address", m.host_address);
   v("account_name", m.account_name), v("image_user", m.image_user), v("setuid", m.setuid);
   v("inherits_groups", m.inherits_groups);

@@ -8,6 +8,7 @@
 
 #include "base/result.h"
 #include "model/core/container.h"
+#include "shim/container/port_filter.h"
 
 namespace cctl::shim {
 
@@ -63,6 +64,7 @@ struct ContainerOrder {
   bool wants_nat = false;
   std::string pasta;  // its path, if it may carry the outbound traffic in place of NAT
   std::vector<PublishedPort> ports;
+  PortFilter filter;
   std::vector<ContainerLink> links;
   std::vector<std::string> own_addresses;  // those that links to this instance have elsewhere
 };

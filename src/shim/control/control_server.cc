@@ -55,6 +55,7 @@ class Connection : public std::enable_shared_from_this<Connection> {
   }
 
   bool congested() const { return closing_ || out_.size() - sent_ > kCongested; }
+  std::string& client() { return client_; }
   bool knows(uint32_t id) const { return requests_.count(id) > 0; }
 
   void pauseInput(uint32_t id, bool paused) {
@@ -216,6 +217,7 @@ class Connection : public std::enable_shared_from_this<Connection> {
   Watch watch_;
   const ControlServer::Begin& begin_;
   char* buffer_;
+  std::string client_;
   std::function<void()> on_closed_;
   protocol::FrameDecoder decoder_;
   std::string out_;
@@ -260,6 +262,15 @@ void Responder::error(const Error& error) const {
 void Responder::pauseInput(bool paused) const {
   const auto connection = connection_.lock();
   if (connection && connection->knows(id_)) connection->pauseInput(id_, paused);
+}
+
+void Responder::setClient(std::string version) const {
+  if (const auto connection = connection_.lock()) connection->client() = std::move(version);
+}
+
+std::string Responder::client() const {
+  const auto connection = connection_.lock();
+  return connection ? connection->client() : "";
 }
 
 bool Responder::congested() const {

@@ -37,6 +37,10 @@ class Responder {
   // request resumes it or is answered.
   void pauseInput(bool paused) const;
 
+  // The version that the connection has named in its `hello`; empty without one.
+  void setClient(std::string version) const;
+  std::string client() const;
+
  private:
   void send(protocol::FrameKind kind, std::string_view payload) const;
   std::weak_ptr<Connection> connection_;

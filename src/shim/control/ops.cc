@@ -18,6 +18,7 @@
 #include "protocol/visit.h"
 #include "shim/control/backup_requests.h"
 #include "shim/control/client_requests.h"
+#include "shim/control/cluster_requests.h"
 #include "shim/control/container_requests.h"
 #include "shim/control/data_requests.h"
 #include "shim/control/doctor.h"
@@ -102,6 +103,7 @@ Ops::Ops(Host& host, Supervisor& supervisor, Acceptor& acceptor, Names& names, S
   add(&Ops::namesPatch);
   add(&Ops::names);
   add(&Ops::shutdown);
+  addClusterRequests(router_, parts_);
   addReleaseRequests(router_, parts_);
   addInstanceRequests(router_, parts_, restores_);
   addRunRequests(router_, parts_, runs_, links_);
@@ -156,6 +158,8 @@ Kept Ops::hello(const HelloRequest& request, const Responder& responder) {
   reply.logout_risk = logoutRisk(findUserUnit(host_.identity.cluster), host_.identity.host);
   reply.chose_ipv4 = hasChosenIpv4(host_.root);
   reply.features = featuresForClient(request.client, reply.chose_ipv4);
+  reply.cluster_release = router_.clusterRelease();
+  responder.setClient(request.client);
   reply.watched = monitor_.isWatched();
   reply.pid = ::getpid();
   reply.uid = ::geteuid();
@@ -226,6 +230,7 @@ Kept Ops::doctor(const DoctorRequest&, const Responder& responder) {
   DoctorReply reply = examineHost(host_);
   examineNames(names_, reply);
   reply.listeners = tcpListeners();
+  reply.guarded_ports = guardedPorts(host_);
   reply.disks = host_.storage.disks();
   for (const std::string& problem : views_.problems())
     reply.problems.push_back(

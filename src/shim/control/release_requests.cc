@@ -50,7 +50,8 @@ KeptRequest onReleaseShow(const Parts& parts, const ReleaseShowRequest& request,
   if (release)
     responder.reply(encodeReply(ReleaseContents{
         release->digest, release->needsFileList() ? std::vector<ReleaseFile>() : release->files,
-        parts.host.store.signatures(request.service, request.version), release->programs}));
+        parts.host.store.signatures(request.service, request.version), release->programs,
+        release->private_paths}));
   else
     responder.error(
         {Code::kNotFound, fmt::format("{} {} is not there", request.service, request.version)});

@@ -48,10 +48,15 @@ class Router {
   }
   void addRaw(const char* op, Handler handler) { handlers_[op] = std::move(handler); }
 
+  // The changes of a client that is older are refused.
+  void setClusterRelease(std::string release) { cluster_release_ = std::move(release); }
+  const std::string& clusterRelease() const { return cluster_release_; }
+
   KeptRequest begin(std::string_view payload, const Responder& responder);
 
  private:
   std::map<std::string, Handler, std::less<>> handlers_;
+  std::string cluster_release_;
 };
 
 // Returns a callback that replies with a result.

@@ -12,6 +12,7 @@
 #include "shim/container/layer_note.h"
 #include "shim/container/layout.h"
 #include "shim/container/network.h"
+#include "shim/container/port_filter.h"
 #include "shim/container/processes.h"
 #include "shim/os/file_time.h"
 #include "shim/os/listener_owner.h"
@@ -96,7 +97,11 @@ class ContainerTree final : public ProcessTree {
                         spec_.container->has_stop_signal ? spec_.stop_signal : image().stop_signal);
   }
 
-  void followSettings() override { holder_->followSettings(); }
+  void followSettings() override {
+    holder_->followSettings();
+    refilterPorts(host_.root, spec_, holderPid());
+  }
+
   Jvms jvms() const override { return Jvms::of(containerProgramOf(holderPid())); }
 
   bool hasForeignListener(int port) const override {

@@ -231,6 +231,7 @@ Result<Launch> planContainer(const Host& host, const protocol::GenerationSpec& s
       invocation.is_task) {
     order.argv = containerCommand(image, settings, invocation.argv);
     order.ports = publishedPortsOf(spec);
+    order.filter = portFilterOf(host.root, spec);
   }
   if (settings.init) CCTL_CHECK(addInit(order));
   order.has_shim_init = settings.auto_init &&

@@ -43,6 +43,11 @@ Result<void> checkRoomFor(uint64_t bytes, const std::vector<std::string>& dirs, 
               humanSize(bytes), humanSize(all.reserve), humanSize(all.bytes), dirs.front());
 }
 
+bool hasRoomFor(uint64_t bytes, const std::string& dir) {
+  const FreeSpace space = freeSpaceAt(dir);
+  return bytes + space.reserve <= space.bytes;
+}
+
 Result<void> checkNotFull(const std::string& dir) {
   const FreeSpace space = freeSpaceAt(dir);
   if (space.bytes >= space.reserve / 2) return {};

@@ -12,8 +12,10 @@
 #include <charconv>
 #include <cstdio>
 #include <cstring>
+#include <map>
 #include <set>
 
+#include "base/append.h"
 #include "base/core_file.h"
 #include "base/file.h"
 #include "model/core/host_paths.h"
@@ -25,6 +27,7 @@
 #include "shim/os/user_rights.h"
 #include "shim/prepare/linked_release.h"
 #include "shim/releases/generation_files.h"
+#include "shim/storage/disk_room.h"
 
 namespace cctl::shim {
 namespace {
@@ -136,15 +139,20 @@ std::string keepCrashFile(const std::string& root, const CrashFile& found,
   const CoreName parts{process.version, process.pid, timeOfKeptFile(std::nullopt, found.info)};
   const std::string name = is_report ? reportFileName(parts) : coreFileName(parts);
   std::string path = paths::join(dir, name);
+  const auto remove_old = [&] {
+    if (process.is_found_by_listing) return;
+    removeOldCrashFiles(dir, is_report);
+    removeCoresForRoom(root, static_cast<uint64_t>(found.info.st_blocks) * 512);
+  };
   if (::renameat(found.dir.get(), found.name.c_str(), AT_FDCWD, path.c_str()) == 0) {
-    if (!process.is_found_by_listing) removeOldCrashFiles(dir, is_report);
+    remove_old();
     return path;
   }
   if (errno != EXDEV || !hasRoomForCopy(found, dir)) return found.path;
   const auto copy = [&, shim = ::getpid()] {
     becomeWorkerOf(shim);
     const bool is_moved = moveByCopy(found, dir, name);
-    if (!process.is_found_by_listing) removeOldCrashFiles(dir, is_report);
+    remove_old();
     return is_moved;
   };
   if (loop == nullptr) return copy() ? path : found.path;
@@ -152,6 +160,30 @@ std::string keepCrashFile(const std::string& root, const CrashFile& found,
   if (worker < 0) return found.path;
   const Child reaped_later(*loop, worker, Fd());
   return path;
+}
+
+struct KeptFile {
+  WallTime at;
+  std::string dir;
+  std::string name;
+};
+
+// Oldest first.
+std::vector<KeptFile> keptFilesIn(const std::string& dir, bool are_reports) {
+  std::vector<KeptFile> kept;
+  for (const std::string& name : namesOrNone(dir)) {
+    struct stat info {};
+    const auto parsed = are_reports ? parseReportFileName(name) : parseCoreFileName(name);
+    if (parsed && ::lstat(paths::join(dir, name).c_str(), &info) == 0)
+      kept.push_back({timeOfKeptFile(parsed, info), dir, name});
+  }
+  std::ranges::stable_sort(kept, {}, &KeptFile::at);
+  return kept;
+}
+
+void removeKeptFile(const KeptFile& file) {
+  ::unlink(paths::join(file.dir, executableNoteOf(file.name)).c_str());
+  ::unlink(paths::join(file.dir, file.name).c_str());
 }
 
 // ---- Child processes ----
@@ -218,18 +250,30 @@ void collectFromWorkingDir(const Host& host, const protocol::InstanceRef& ref,
 }  // namespace
 
 void removeOldCrashFiles(const std::string& dir, bool are_reports) {
-  std::vector<std::pair<WallTime, std::string>> kept;
-  for (const std::string& name : namesOrNone(dir)) {
-    struct stat info {};
-    const auto parsed = are_reports ? parseReportFileName(name) : parseCoreFileName(name);
-    if (parsed && ::lstat(paths::join(dir, name).c_str(), &info) == 0)
-      kept.emplace_back(timeOfKeptFile(parsed, info), name);
-  }
-  std::sort(kept.begin(), kept.end());
+  const std::vector<KeptFile> kept = keptFilesIn(dir, are_reports);
   for (size_t i = 0; i + kMaxCores < kept.size(); ++i) {
-    ::unlink(paths::join(dir, executableNoteOf(kept[i].second)).c_str());
-    ::unlink(paths::join(dir, copyMarkOf(kept[i].second)).c_str());
-    ::unlink(paths::join(dir, kept[i].second).c_str());
+    ::unlink(paths::join(dir, copyMarkOf(kept[i].name)).c_str());
+    removeKeptFile(kept[i]);
+  }
+}
+
+void removeCoresForRoom(const std::string& root, uint64_t room) {
+  if (hasRoomFor(room, root)) return;
+  std::map<std::string, std::vector<KeptFile>> by_service;
+  for (const protocol::InstanceRef& ref : withCoreDirs(root, ""))
+    appendTo(by_service[ref.service],
+             keptFilesIn(paths::coreDir(root, ref.service, ref.index), /*are_reports=*/false));
+  std::vector<KeptFile> older;
+  std::vector<KeptFile> newest;
+  for (auto& [service, cores] : by_service) {
+    std::ranges::sort(cores, {}, &KeptFile::at);
+    for (const KeptFile& core : cores) (&core == &cores.back() ? newest : older).push_back(core);
+  }
+  for (auto* cores : {&older, &newest}) {
+    std::ranges::sort(*cores, {}, &KeptFile::at);
+    for (const KeptFile& core : *cores)
+      if (cores == &older ? !hasRoomFor(room, core.dir) : !checkNotFull(core.dir))
+        removeKeptFile(core);
   }
 }
 

@@ -20,6 +20,10 @@ constexpr size_t kMaxCores = 5;  // of one instance, and as many crash reports
 // Keeps the newest kMaxCores cores, or crash reports, of a core directory.
 void removeOldCrashFiles(const std::string& dir, bool are_reports);
 
+// Deletes the oldest cores of all services until the disk has its reserve, and `room` for the next
+// core. The newest of each service goes only if the disk is nearly full even then.
+void removeCoresForRoom(const std::string& root, uint64_t room = 0);
+
 // The directory in which the generation's processes start.
 std::string startDirOf(const std::string& root, const protocol::GenerationSpec& spec);
 

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 
-#include "shim/decide/forwarded_links.h"
 #include "sim/supervisor/machine.h"
 
 namespace cctl::shim::sim {
@@ -63,8 +62,7 @@ bool Progress::mayRest(const GenerationId& id) const {
   if (record->failure.empty())
     return spec.restart.when != RestartWhen::kAlways && ended_cleanly_.contains(id);
   // An altered release needs an operator, so the default of endless retries does not cover it.
-  const bool has_limit =
-      !isUnset(spec, kRestartLimitKey) || record->failure.ends_with("last: altered");
+  const bool has_limit = !spec.restart.retries_slowly || record->failure.ends_with("last: altered");
   return spec.restart.when == RestartWhen::kNever ||
          (record->failure.starts_with("crash loop") && has_limit &&
           attempts_.at(id) > spec.restart.limit_count);

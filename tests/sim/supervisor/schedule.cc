@@ -49,7 +49,7 @@ protocol::GenerationSpec randomSpec(Machine& machine, const GenerationId& id) {
   spec.reload = command;
   spec.restart.backoff_max = Millis(1'000);
   spec.restart.limit_count = 4;
-  if (id.generation % 2 == 0) spec.unset = {kRestartLimitKey};
+  spec.restart.retries_slowly = id.generation % 2 == 0;
   if (machine.oneIn(3)) spec.restart.when = static_cast<protocol::RestartWhen>(machine.below(3));
   protocol::Probe exec;
   exec.kind = ProbeKind::kExec;

@@ -20,21 +20,3 @@ TEST_CASE("stored format: absent means 1, and a newer format is refused with adv
   for (const char* text : {R"({"format":0})", R"({"format":-1})", R"({"format":"2"})"})
     CHECK(check(text, 1).error().code == Code::kCorrupt);
 }
-
-TEST_CASE("stored format: unknown fields are preserved at any depth") {
-  CHECK(keepUnknownFields({R"({"a":1,"map":{"k":{"b":1,"y":8}},"x":7})"},
-                          {R"({"a":1,"map":{"k":{"b":1}}})"}, {R"({"a":2,"map":{"k":{"b":2}}})"})
-            .text == R"({"a":2,"map":{"k":{"b":2,"y":8}},"x":7})");
-}
-
-TEST_CASE("stored format: a removed object is not restored") {
-  CHECK(keepUnknownFields({R"({"map":{"k":{"y":8}}})"}, {R"({"map":{"k":{}}})"}, {R"({"map":{}})"})
-            .text == R"({"map":{}})");
-  CHECK(keepUnknownFields({R"({"x":7})"}, {"{}"}, JsonText{}).isNull());
-}
-
-TEST_CASE("stored format: array elements are matched by identity, not by position") {
-  CHECK(keepUnknownFields({R"([{"id":1,"x":7},{"id":2,"x":8}])"}, {R"([{"id":1},{"id":2}])"},
-                          {R"([{"id":2},{"id":3}])"}, {"id"})
-            .text == R"([{"id":2,"x":8},{"id":3}])");
-}

@@ -31,14 +31,18 @@ TEST_CASE("the number of a generation and the digest of its spec are no differen
   CHECK(ops::differenceOf(before, after).empty());
 }
 
-TEST_CASE("new defaults restart nothing, but writing an old value takes effect") {
+TEST_CASE("what only the shim reads needs no new process") {
   GenerationSpec running = specOf("1"), fresh = specOf("1");
-  fresh.unset = {"restart.limit"};
+  running.unset = {"restart.limit"};
+  fresh.restart.retries_slowly = true;
   CHECK(ops::differenceOf(running, fresh).empty());
-  running.unset = fresh.unset;
-  fresh.unset->clear();
-  CHECK_FALSE(ops::differenceOf(running, fresh).empty());
-  CHECK_FALSE(ops::differenceOf(running, fresh).config_only);
+  SUBCASE("the restart policy") { fresh.restart.retries_slowly = false; }
+  SUBCASE("a check") { fresh.ready.interval = Millis(5'000); }
+  SUBCASE("the grace period") { fresh.stop_grace *= 2; }
+  SUBCASE("the logs") { fresh.log_mode = 0640; }
+  CHECK(ops::differenceOf(running, fresh).shim_only);
+  fresh.ready.kind = protocol::ProbeKind::kNotify;
+  CHECK_FALSE(ops::differenceOf(running, fresh).shim_only);
 }
 
 TEST_CASE("the default start timeout of an image is no difference, but a chosen one is") {

@@ -542,20 +542,6 @@ TEST_CASE("a recovery that was killed before it began to count is not completed 
   CHECK(cluster.read("a").state.value.text == "2");
 }
 
-TEST_CASE("a membership change preserves unknown fields of the config register") {
-  Cluster cluster(3, false);
-  cluster.found();
-  const RegisterState config = cluster.read(kConfigKey).state;
-  const std::string extended = R"({"added":7,)" + config.value.text.substr(1);
-  REQUIRE(cluster.swap(kConfigKey, config.revision, extended).swapped);
-  MembershipChange change(*cluster.view, cluster.wanting({"host1", "host2"}));
-  CHECK(cluster.runProcedure(change));
-  REQUIRE_MESSAGE(change.next() == Next::kDone, change.error().message);
-  const JsonText after = cluster.read(kConfigKey).state.value;
-  CHECK(decodeConfig(after).value().now.members.size() == 2);
-  CHECK(after.text.find(R"("added":7)") != std::string::npos);
-}
-
 TEST_CASE("a recovery does not overwrite a config register of a newer format") {
   Cluster cluster(3, false);
   cluster.found();

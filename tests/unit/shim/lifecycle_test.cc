@@ -144,7 +144,7 @@ void sendAndCheck(Stepper& one, const LifecycleEvent& event) {
 
 TEST_CASE("lifecycle: in every phase, each request gets one answer and each wait has a deadline") {
   std::vector<protocol::GenerationSpec> specs(4);
-  specs[3].unset = std::vector<std::string>{"health.start_timeout", "restart.limit"};
+  specs[3].may_start_late = specs[3].restart.retries_slowly = true;
   specs[0].limit_core = 1;
   specs[3].needs = {"db"};
   specs[0].pre_start = protocol::TimedCommand{{"hook"}};
@@ -171,7 +171,6 @@ TEST_CASE("lifecycle: in every phase, each request gets one answer and each wait
 TEST_CASE("lifecycle: after a start timeout, only a retry of the shim's own waits for a turn") {
   protocol::GenerationSpec spec;
   spec.restart.when = protocol::RestartWhen::kAlways;
-  spec.unset.emplace();
   const auto late = [&](const LifecycleEvent& start) {
     Stepper one(spec);
     one.has_free_turn = false;
@@ -326,7 +325,7 @@ TEST_CASE("lifecycle: what follows the end of a ready process") {
     CHECK(one.phase() == Phase::kFailed);
   }
   SUBCASE("by default, a crash loop alerts once and is retried until the process is stable") {
-    spec.unset = {"restart.limit"};
+    spec.restart.retries_slowly = true;
     int alerts = 0;
     for (int i = 0; i < 50; ++i) {
       one.sendAll({on::MainEnded{}, on::Exited{exitWith(1)}});
@@ -342,7 +341,7 @@ TEST_CASE("lifecycle: what follows the end of a ready process") {
     CHECK(one.phase() == Phase::kPreparing);
   }
   SUBCASE("by default, a slow recovery alerts once and may finish, but not a slow first start") {
-    SUBCASE("without the key") { spec.unset = {"health.start_timeout"}; }
+    SUBCASE("without the key") { spec.may_start_late = true; }
     SUBCASE("in a group") { spec.primary_probe = "api:/primary"; }
     one.sendAll(
         {on::MainEnded{}, on::Exited{exitWith(1)}, on::Prepared{}, on::Spawned{kSomeProcess}});

@@ -189,7 +189,8 @@ TEST_CASE("default liveness: a silent server is unhealthy unless it works off it
     uint64_t inode = 0;
     const auto read_queue = [&] { return AcceptQueue{5, {}, {is_busy ? ++inode : inode}}; };
     bool is_healthy = true;
-    const PatientLiveness liveness(loop, targetAt(listener, protocol::ProbeKind::kHttp), read_queue,
+    const PatientLiveness liveness(loop, targetAt(listener, protocol::ProbeKind::kHttp), {},
+                                   read_queue,
                                    [&](bool healthy, const std::string&) { is_healthy = healthy; });
     for (int second = 1; second <= 300; ++second) {
       clock.advance(Millis(1'000));

@@ -194,7 +194,7 @@ TEST_CASE("ingress: a second claim waits until the owner gives the route up") {
   CHECK(ingressTableOf(record).routes.at(0).service == "api");
 }
 
-TEST_CASE("ingress: the register keeps unknown fields, and a newer format is refused") {
+TEST_CASE("ingress: an unchanged record is not written, and a newer format is refused") {
   test::MemoryRegisters registers;
   const auto write = [&](const std::string& thumbprint) {
     return editIngressRecord(registers, [&](IngressRecord& record) {
@@ -206,12 +206,7 @@ TEST_CASE("ingress: the register keeps unknown fields, and a newer format is ref
   REQUIRE(write(""));
   REQUIRE(write(""));
   CHECK(readIngressRecord(registers).value() == withCertificate());
-  Json stored = Json::parse(registers.read("ingress")->value.text);
-  stored["later"] = true;
-  REQUIRE(registers.write("ingress", 1, {dumpJson(stored)})->swapped);
-  REQUIRE(write("x"));
-  CHECK(Json::parse(registers.read("ingress")->value.text).contains("later"));
-  REQUIRE(registers.write("ingress", 3, {R"({"format":5})"})->swapped);
+  REQUIRE(registers.write("ingress", 1, {R"({"format":5})"})->swapped);
   CHECK(write("y").error().code == Code::kRefused);
 }
 

@@ -138,19 +138,16 @@ TEST_CASE("handover: without the registry, two copies are ambiguous") {
   CHECK(selectReported({{}, kTarget, false}, reports).ambiguous.empty());
 }
 
-TEST_CASE("handover: only a service without the key is warned about its data") {
+TEST_CASE("handover: an instance with lasting files stops first") {
   Manifest manifest;
   manifest.upgrade.order = UpgradeOrder::kStartFirst;
   protocol::InstanceStatus status = dbStatus(true);
   status.stateful = false;
-  status.has_data = true;
   PlanInput input = dbInput(manifest, kSource, status);
-  CHECK(overlapWarnings(manifest, overlappingIn(planRollout(input)), input.observed).size() == 1);
-  CHECK(leftDataWarnings(manifest, {{kDb, kSource, kTarget}}, input.observed).size() == 1);
-  input.stateful = true;
+  CHECK(overlappingIn(planRollout(input)).size() == 1);
+  SUBCASE("by what the host has found") { input.observed[0].has_lasting_files = true; }
+  SUBCASE("by its manifest") { input.stateful = true; }
   CHECK(overlappingIn(planRollout(input)).empty());
-  input.observed[0].has_data = false;
-  CHECK(leftDataWarnings(manifest, {{kDb, kSource, kTarget}}, input.observed).empty());
 }
 
 TEST_CASE("jobs: no plan publishes one, and no repair does") {

@@ -1,4 +1,4 @@
-// Registers that a newer build wrote: unknown fields are preserved, and newer formats are refused.
+// Registers that a newer release wrote.
 #include <doctest/doctest.h>
 
 #include <nlohmann/json.hpp>
@@ -38,51 +38,6 @@ struct NewerData {
   const ServiceName service{"s"};
 };
 
-TEST_CASE_FIXTURE(NewerData, "newer data: desired/S keeps unknown fields") {
-  REQUIRE(updateDesired(registers, service, [](Desired& desired) {
-    recordGood(desired, {"1", "spec1"});
-    desired.held = {{0, {"alice"}}, {1, {"bob"}}};
-  }));
-  for (const char* object : {"", "/good/0", "/held/0", "/held/1"}) addField("desired/s", object);
-  REQUIRE(updateDesired(registers, service, [](Desired& desired) {
-    recordGood(desired, {"2", "spec2"});
-    desired.held.erase(1);
-  }));
-  Json json = stored("desired/s");
-  CHECK(json["added"] == 7);
-  CHECK_FALSE(json["good"][0].contains("added"));
-  CHECK(json["good"][1]["added"] == 7);
-  CHECK(json["held"]["0"]["added"] == 7);
-  CHECK_FALSE(json["held"].contains("1"));
-}
-
-TEST_CASE_FIXTURE(NewerData, "newer data: an endpoint keeps unknown fields until it is replaced") {
-  REQUIRE(updateEndpoints(registers, service, [&](auto& all) { all = {endpointAt(21000)}; }));
-  addField("endpoints/s", "/0");
-  auto changed = updateEndpoints(registers, service,
-                                 [](auto& all) { all[0].state = EndpointState::kDraining; });
-  changed.value().endpoints[0].state = EndpointState::kUnhealthy;
-  REQUIRE(replaceEndpoints(registers, service, *changed).value());
-  CHECK(stored("endpoints/s")[0]["state"] == "unhealthy");
-  CHECK(stored("endpoints/s")[0]["added"] == 7);
-  REQUIRE(updateEndpoints(registers, service, [&](auto& all) { all = {endpointAt(21001)}; }));
-  CHECK_FALSE(stored("endpoints/s")[0].contains("added"));
-}
-
-TEST_CASE_FIXTURE(NewerData, "newer data: host/H, retired/S and release/S/V keep unknown fields") {
-  const auto write_all = [&](bool drained) {
-    REQUIRE(updateHostMark(registers, HostName("h"), [&](auto& mark) { mark.drained = drained; }));
-    REQUIRE(markRetired(registers, service));
-    REQUIRE(fixReleaseDigest(registers, service, Version("1"), "aa"));
-  };
-  const auto keys = {"host/h", "retired/s", "release/s/1"};
-  write_all(true);
-  for (const char* key : keys) addField(key);
-  write_all(false);
-  for (const char* key : keys) CHECK(stored(key)["added"] == 7);
-  CHECK_FALSE(checkReleaseDigest(registers, service, Version("1"), "bb"));
-}
-
 TEST_CASE_FIXTURE(NewerData, "newer data: the digest of a history entry covers unknown fields") {
   appendEntry("first");
   addField("history/s/1");
@@ -99,7 +54,6 @@ TEST_CASE_FIXTURE(NewerData, "newer data: the digest of a history entry covers u
   const History history = readHistory(registers, service, 10).value();
   CHECK(history.entries.size() == 2);
   CHECK(history.problems.empty());
-  CHECK(stored("history/s")["added"] == 7);
 }
 
 TEST_CASE_FIXTURE(NewerData, "newer data: every register of a newer format says to upgrade") {
