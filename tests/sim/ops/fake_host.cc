@@ -44,10 +44,10 @@ class Handler {
                 SettingsRequest, StaleViewsRequest, PortsRequest, ReachRequest, SecretsPutRequest,
                 SecretsGetRequest, SecretsRemoveRequest, NatRequest, RecheckRequest,
                 ReleasesRequest, ReleaseShowRequest, ReleaseReadRequest, ReleaseRemoveRequest,
-                OfferRequest, UnstagedRequest, DataInfoRequest, DataReadRequest, DataWriteRequest,
-                DataCommitRequest, BackupRequest, LineageRequest, LoadRequest, SnapshotsRequest,
-                RestoreRequest, PrepareRestoreRequest, RevertRestoreRequest, RunRequest,
-                RunAwaitRequest, IngressRequest, IngressPutRequest, ImageShareRequest,
+                OfferRequest, HostFactsRequest, UnstagedRequest, DataInfoRequest, DataReadRequest,
+                DataWriteRequest, DataCommitRequest, BackupRequest, LineageRequest, LoadRequest,
+                SnapshotsRequest, RestoreRequest, PrepareRestoreRequest, RevertRestoreRequest,
+                RunRequest, RunAwaitRequest, IngressRequest, IngressPutRequest, ImageShareRequest,
                 ImagePinRequest, SpecsTrimRequest, LayerFilesRequest>(op, json);
     if (!known) answer_.reply = encodeError({Code::kBadInput, "the fake shim does not know " + op});
     host_.followOwners(now_, programs_);
@@ -376,6 +376,12 @@ class Handler {
     reply.has_release = release != host_.releases.end() && release->second == request.digest;
     reply.has_spec = host_.specs.contains(request.spec_digest);
     if (!reply.has_release || !reply.has_spec) reply.facts = {"x86_64", "2.36", request.fact_names};
+    return reply;
+  }
+
+  static Result<HostFactsReply> serve(const HostFactsRequest& request) {
+    HostFactsReply reply{"x86_64", "2.36", request.names};
+    std::erase(reply.found, "user:absent");
     return reply;
   }
 

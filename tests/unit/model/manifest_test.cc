@@ -122,7 +122,7 @@ TEST_CASE("defaults of a manifest") {
   CHECK_FALSE(m.limits.nofile);
   CHECK_FALSE(m.limits.stack);
   CHECK_FALSE(m.umask);
-  CHECK(m.user.empty());
+  CHECK(m.user == "auto");
 }
 
 TEST_CASE("the default order is start-first unless a port is fixed") {
@@ -154,9 +154,9 @@ TEST_CASE("liveness") {
   CHECK_FALSE(none.health.live);
   const Manifest plain = read("ports: {a: auto}\nhealth: {live: {http: 'a:/x'}}");
   CHECK(std::get<HttpProbe>(plain.health.live->probe).path == "/x");
-  CHECK(plain.health.live->interval == Millis(1000));
-  CHECK(plain.health.live->timeout == Millis(500));
-  CHECK(plain.health.live->failures == 3);
+  CHECK(plain.health.live->interval == Millis(5000));
+  CHECK_FALSE(plain.health.live->timeout);
+  CHECK(plain.health.live->failures == 6);
   const Manifest full = read(
       "health: {ready: {notify: true}, live: {exec: [bin/c, '{{service}}'], interval: 2s, "
       "timeout: 1s, failures: 5}}");

@@ -270,7 +270,8 @@ TEST_CASE("the title of a wave folds the instances that the same is done to") {
   }
   const Plan plan = planRollout(input);
   REQUIRE(plan.waves.size() == 1);
-  CHECK(plan.waves[0].title == "s/[0-6,8-19] on host[1-7,9-20]: 1 → 2; s/7 on host8: replace, keeping version 2");
+  CHECK(plan.waves[0].title ==
+        "s/[0-6,8-19] on host[1-7,9-20]: 1 → 2; s/7 on host8: replace, keeping version 2");
 }
 
 TEST_CASE("one that holds the port that the new one is to be passed stops first") {
@@ -296,10 +297,10 @@ TEST_CASE("one that holds the port that the new one is to be passed stops first"
 
 TEST_CASE("one that runs as another user stops before the new one takes its data over") {
   Manifest manifest = manifestOf(UpgradeOrder::kStartFirst);
-  manifest.user = "solver";
   PlanInput input{&manifest, Version("2"), placementOn({"a"}), {ready(0, "a", "1")}, {}, false};
+  input.observed[0].difference.changes_user = true;
   CHECK(shapes(planRollout(input)) == Shapes{"withdraw drain stop start observe publish"});
-  input.observed[0].user = "solver";
+  input.observed[0].difference.changes_user = false;
   CHECK(shapes(planRollout(input)) == Shapes{"start observe publish drain observe stop"});
 }
 

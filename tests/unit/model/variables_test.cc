@@ -39,11 +39,11 @@ TEST_CASE("False and FALSE are false in a section, also after a rollback or a re
   CHECK(specDigest(*spec) == specDigest(inventory, manifest, Version("1")));
 }
 
-TEST_CASE("a False that is only printed leaves the spec as 0.1.0 wrote it") {
+TEST_CASE("a False that is only printed adds nothing to the spec") {
   const Inventory inventory =
       mustLoad(kCluster, manifestWith("{a: False, b: true}", "{{#vars.b}}{{vars.a}}{{/vars.b}}"));
   CHECK(canonicalSpec(inventory, inventory.services.at(ServiceName("s")), Version("1")) ==
-        R"({"format":1,"manifest":{"place":{"group":"all"},"run":["s",)"
+        R"({"defaults":2,"format":1,"manifest":{"place":{"group":"all"},"run":["s",)"
         R"("{{#vars.b}}{{vars.a}}{{/vars.b}}"],"service":"s","vars":{"a":"False","b":true}},)"
         R"("templates":{},"version":"1"})");
 }

@@ -184,7 +184,7 @@ TEST_CASE("the filter xml refuses what XML cannot hold, without showing the valu
   REQUIRE_FALSE(rendered);
   CHECK(rendered.error().message.find("secret.key has a control character") != std::string::npos);
   CHECK(rendered.error().message.find("hunter") == std::string::npos);
-  CHECK(rpcHasProblem(rpcWith("", "{{root | html}}"), "urlencode, urlhost, xml and json"));
+  CHECK(rpcHasProblem(rpcWith("", "{{root | html}}"), "urlencode, urlhost, xml, json and raw"));
 }
 
 }  // namespace

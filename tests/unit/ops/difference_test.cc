@@ -52,7 +52,7 @@ TEST_CASE("the default start timeout of an image is no difference, but a chosen 
   fresh.start_timeout = std::chrono::minutes(5);
   CHECK(ops::differenceOf(running, fresh).reasons == Reasons{"health checks"});
   fresh.container->default_start_timeout = true;
-  CHECK(ops::differenceOf(running, fresh).empty());
+  CHECK(ops::differenceOf(running, fresh).shim_only);
   running.start_timeout = std::chrono::hours(1);
   CHECK(ops::differenceOf(running, fresh).reasons == Reasons{"health checks"});
   running.container->default_start_timeout = true;

@@ -15,7 +15,7 @@ constexpr uint64_t kGiB = uint64_t{1} << 30;
 
 // host4 keeps no registry; the service runs on host1 and host4.
 Inventory inventoryWith(const std::string& lines = "") {
-  return fixture::mustLoad(fixture::kCluster,
+  return fixture::mustLoad(fixture::kCluster + std::string("registry: {hosts: 'host[1-3]'}\n"),
                            "service: s\nplace: {hosts: [host1, host4]}\nrun: [bin/s]\n" + lines);
 }
 

@@ -38,8 +38,7 @@ TEST_CASE_FIXTURE(MovedUploads, "file guards: a refusal and its override name th
   }
 }
 
-TEST_CASE_FIXTURE(MovedUploads, "file guards: logs do not count, if the shim can tell them apart") {
-  CHECK(run(world, apply()).error.value().code == Code::kRefused);
+TEST_CASE_FIXTURE(MovedUploads, "file guards: logs do not count") {
   answer->lasting_files.emplace();
   CHECK(run(world, apply()).done());
 }

@@ -108,18 +108,18 @@ TEST_CASE("team: a deploy keeps a secret that somebody else has rotated, and app
   }
   REQUIRE(run(world, applyWith([](auto&) {}), other).done());
   CHECK(runningValue(world, "TOKEN") == "second-token");
-  ops::ApplyRequest named;
-  named.service = ServiceName("web");
-  const Command apply_web = applyWith([&](ops::ApplyRequest& request) {
-    request.service = named.service;
-    request.versions = named.versions;
-    request.asks_at_terminal = named.asks_at_terminal;
-  });
-  REQUIRE(run(world, apply_web, other).done());
+  bool sets = false;
+  bool asks = false;
+  const auto name_web = [&](ops::ApplyRequest& request) {
+    request.service = ServiceName("web");
+    if (sets) request.versions[ServiceName("web")] = Version("2");
+    request.asks_at_terminal = asks;
+  };
+  REQUIRE(run(world, applyWith(name_web), other).done());
   CHECK(runningValue(world, "TOKEN") == "second-token");
-  SUBCASE("with --set") { named.versions[ServiceName("web")] = Version("2"); }
-  SUBCASE("at a terminal") { named.asks_at_terminal = true; }
-  REQUIRE(run(world, apply_web, other).done());
+  SUBCASE("with --set") { sets = true; }
+  SUBCASE("at a terminal") { asks = true; }
+  REQUIRE(run(world, applyWith(name_web), other).done());
   CHECK(runningValue(world, "TOKEN") == "first-token");
 }
 

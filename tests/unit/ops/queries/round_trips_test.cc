@@ -64,9 +64,9 @@ TEST_CASE("round trips: commands keep their budgets, whatever other services the
   // The command line's `status` also asks the registry's members, which takes one more.
   const std::vector<std::pair<Command, size_t>> budgets = {{{"status", readStatus}, 15},
                                                            {apply(), 24},
-                                                           {deploy("web", "1"), 33},
+                                                           {deploy("web", "1"), 34},
                                                            {restart("web"), 73},
-                                                           {deploy("web", "2"), 77}};
+                                                           {deploy("web", "2"), 78}};
   for (const auto& budget : budgets) {
     std::string listed;
     std::vector<size_t> counts;
