@@ -1,5 +1,6 @@
 """A test cluster whose inventory names no address or absolute path, for use with more than one build."""
 
+import contextlib
 import pathlib
 import shutil
 import sys
@@ -49,6 +50,10 @@ class CompatCluster(Cluster):
 
     def command(self, *args, inventory=None):
         return [*self.wrapper, "env", "-C", self.directory, self.binary, *map(str, args)]
+
+    def run_faulty(self, *args, **options):
+        with contextlib.chdir(self.directory):
+            return super().run_faulty(*args, **options)
 
     def idle_service(self, service, place, more=""):
         """Writes the manifest of a service without ports, and adds its release 1."""

@@ -1,4 +1,4 @@
-"""Upgrades the shims below running containers of 0.4.0. run.py calls it."""
+"""Upgrades the shims below running containers. run.py calls it."""
 
 import json
 import unittest
@@ -31,14 +31,12 @@ def upgrade_containers(old: Path, new: Path) -> None:
         def inside(script: str) -> str:
             return str(c.run("run", "--inside", "app", "--", "bash", "-ec", script).stdout)
 
-        def check_network(with_pasta: bool) -> None:
+        def check_network() -> None:
             counts = inside("cat /data/counts").split()
             check.assertEqual(counts[0], ":1")
             wait_for(lambda: len(inside("cat /data/counts").split()) > len(counts) + 5, what="more steps")
             check.assertIn("SSH-", inside(f"read -t 30 line </dev/tcp/{c.bed.addr(3)}/22; echo $line"))
-            check.assertEqual(bool(c.processes(1, "^/usr/bin/pasta")), with_pasta)
 
-        c.bed.exec(1, "mount --bind /dev/null /usr/sbin/nft")
         deploy("db", "host2", images.redis(), ports={"main": {"inside": 6379}})
         deploy("app", "host1", images.shell(), user="auto", connect={"db": "db"}, run=["bash", "-ec", COUNTER])
         before = processes()
@@ -46,15 +44,10 @@ def upgrade_containers(old: Path, new: Path) -> None:
         c.binary = str(new)
         c.run("bootstrap")
         check.assertEqual({host["shim_version"] for host in c.json("status")["hosts"]}, {c.json("version")["version"]})
-        check_network(with_pasta=True)
+        c.run("apply")
+        check_network()
         check.assertEqual((processes(), c.json("plan")["empty"]), (before, True))
 
         c.run("restart", "db", "--yes")
         c.run("restart", "app", "--yes")
-        check_network(with_pasta=True)
-        check.assertEqual(c.bed.exec(2, "nft list ruleset").stdout, "")
-
-        c.bed.exec(1, "umount /usr/sbin/nft")
-        c.edit("app", '"image": true', '"image": true, "network": "nat"')
-        c.run("apply", "--yes")
-        check_network(with_pasta=False)
+        check_network()

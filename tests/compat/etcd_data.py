@@ -17,7 +17,7 @@ def etcdctl(*words):
 
 
 @contextlib.contextmanager
-def running_etcd(c, snapshot=None):
+def running_etcd(c, snapshot=None, advertise=stored_data.fixed_address):
     """Runs etcd on a random loopback address, names it in the inventory, and yields its URL."""
     address = "127." + ".".join(str(random.randint(1, 250)) for _ in range(3))
     url, peer = f"http://{address}:12370", f"http://{address}:12380"
@@ -28,7 +28,7 @@ def running_etcd(c, snapshot=None):
                                f"--advertise-client-urls={url}"], stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
     try:
         wait_for(lambda: etcdctl("--endpoints", url, "get", "x").returncode == 0, what="etcd's start")
-        c.write_hosts(stored_data.fixed_address, f"registry: {{engine: etcd, endpoints: ['{url}']}}\n")
+        c.write_hosts(advertise, f"registry: {{engine: etcd, endpoints: ['{url}']}}\n")
         yield url
     finally:
         server.kill()

@@ -1,9 +1,10 @@
 #!/usr/bin/env python3
-"""Upgrades a live cluster of each release under load, then runs the old and the new clusterctl in turns. Needs root."""
+"""Upgrades live clusters of earlier releases under load. Needs root."""
 
 import argparse
 import collections
 import http.client
+import itertools
 import json
 import pathlib
 import subprocess
@@ -11,14 +12,24 @@ import sys
 import threading
 import time
 
+import etcd_data
 import surface
-from compat_cluster import HERE, RELEASES, CompatCluster, is_at_least, namespaces_permitted, wait_for
+from compat_cluster import HERE, RELEASES, CompatCluster, namespaces_permitted, wait_for
 from container_upgrade import upgrade_containers
-from images import shell
-from ingress_upgrade import upgrade_ingress, upgrade_listener
-from master_keys import keep_ecdsa_keys
+from ingress_upgrade import upgrade_ingress
 
 TOP = HERE.parent.parent
+UPGRADED = ("0.1.0", "0.6.0", "0.11.0")
+
+# It omits every key whose default has changed.
+WEB = """
+service: {service}
+place: {place}
+run: [bin/server]
+ports: {{main: {port}}}
+health: {{ready: {{http: "main:/healthz"}}}}
+upgrade: {{drain: 1s, observe: 0s}}
+"""
 
 # Writes numbered lines, so that a line lost during the upgrade shows.
 TICKER = '#!/bin/sh\ni=0\nwhile :; do i=$((i + 1)); echo "$i"; sleep 0.05; done\n'
@@ -105,32 +116,21 @@ class Load:
         expect("failed requests", dict(self.failures), {})
 
 
-class Comparison:
+class Upgrade:
+    """A cluster that the old build has created."""
+
+    SERVICES = ("web", "socket", "ticker", "stopped")
+
     def __init__(self, cluster, old, new):
         self.c = cluster
         self.binaries = {"old": str(old), "new": str(new)}
-
-    def using(self, build):
-        self.c.binary = self.binaries[build]
-        return self.c
-
-    def run(self, build, line, check=0):
-        say(f"{build}: clusterctl {line}")
-        return self.using(build).run("--yes", *line.split(), check=check)
-
-    def processes(self, build):
-        return {name: (one["pid"], one["generation"], one["restarts"])
-                for name, one in self.using(build).instances().items()}
-
-    def shim_versions(self):
-        return {host["shim_version"] for host in self.using("new").json("status")["hosts"]}
-
-    def create(self):
-        say("== creating a cluster with the old build")
+        self.release = surface.version_of(old)
+        self.version = surface.version_of(new)
+        self.has_masters = self.release != "0.1.0"
+        say(f"== creating a cluster of {self.release}")
         c = self.using("old")
-        c.web(place="{group: all, count: 2}", batch=2, start_timeout="60s")
-        c.web("socket", place="{hosts: [host2]}", start_timeout="60s")
-        c.edit("socket", "{main: auto}", "{main: {socket: true}}")
+        c.manifest("web", WEB.format(service="web", place="{hosts: [host1, host2]}", port="auto"))
+        c.manifest("socket", WEB.format(service="socket", place="{hosts: [host2]}", port="{socket: true}"))
         c.template("ticker.mustache", "{{#services.web}}{{address}}:{{port.main}}\n{{/services.web}}")
         c.manifest("ticker", TICKER_MANIFEST)
         for version in "123":
@@ -138,140 +138,129 @@ class Comparison:
         c.release("socket", "1")
         c.release("ticker", "1", {"bin/ticker": TICKER})
         c.idle_service("stopped", "{hosts: [host3]}")
-        for service in ("web", "socket", "ticker", "stopped"):
-            self.run("old", f"deploy {service} 1")
-        self.run("old", "stop stopped")
+        for line in ("deploy web 1", "deploy web 2", "deploy socket 1", "deploy ticker 1", "deploy stopped 1", "stop stopped"):
+            self.run("old", line)
+        if self.has_masters:
+            c.idle_service("movable", "{group: all, count: 1}", "user: root\nfailover: {after: 4s}\n")
+            self.run("old", "serve --install")
+            self.run("old", "deploy movable 1")
 
-    def upgrade(self, load):
-        say("== upgrading under load")
-        before = self.processes("old")
-        expect("shim versions", self.shim_versions(), {surface.version_of(self.binaries["old"])})
-        findings = self.using("new").json("doctor", check=None)["findings"]
-        expect("hosts with an old shim", [one["host"] for one in findings if one["check"] == "shim"],
-               ["host1", "host2", "host3"])
-        self.check_agreement("1")
-        load.check()
-        self.run("new", "bootstrap")
-        load.check()
-        self.run("old", "bootstrap --force")
-        self.check_shims_are_new()
-        for build in self.binaries:
-            expect(f"processes according to the {build} build", self.processes(build), before)
-        self.check_agreement("1")
+    def using(self, build):
+        self.c.binary = self.binaries[build]
+        return self.c
 
-    def alternate(self, load, first, second, version, host):
-        """Deploys `version` and returns to version 1. Each build continues from the other's changes."""
-        say(f"== taking turns, {first} build first")
-        self.run(first, f"deploy web {version}")
-        self.check_agreement(version)
-        self.run(second, "rollback web")
-        self.run(first, "restart web/0")
-        self.run(second, "stop web/0")
-        self.run(first, "sync")
-        expect("pid of the stopped instance", self.processes(first)["web/0"][0], None)
-        self.run(first, "start web/0")
-        self.run(second, f"migrate web/1 --to {host}")
-        self.check_agreement("1")
-        load.check()
+    def run(self, build, line, check=0):
+        say(f"{build}: clusterctl {line}")
+        return self.using(build).run("--yes", "--lock-wait", "2m", *line.split(), check=check)
 
-    def fail_over_with_old_masters(self, release):
-        """Masters of the old build supervise the new shims and what the new build deploys, and are then upgraded."""
-        say("== old masters beside the new command and shims")
-        token = self.run("new", "token add ci --role deploy --service web --settings").stdout.strip()
-        self.run("old", "serve --install")
-        self.check_settings_token(release, token)
-        if not is_at_least(release, "0.4.0"):
-            self.check_new_keys_are_refused()
-        c = self.using("new")
-        c.web("movable", place="{group: all, count: 1}", start_timeout="60s", more="failover: {after: 4s}\n")
-        c.release("movable", "1")
-        if release == "0.2.0":
-            c.edit("movable", "drain: 1s", "drain: 1s, min_drain: 2s")
-            expect("a new key is refused", "serve --install" in c.run("deploy", "movable", "1", check=77).stderr, True)
-            c.edit("movable", ", min_drain: 2s", "")
-        self.run("new", "deploy movable 1")
-        self.run("new", "migrate movable/0 --to host3")
-        c.bed.kill(3)
+    def status(self):
+        return self.using("new").json("status", check=None)
+
+    def processes(self):
+        return {one["instance"]: (one["pid"], one["generation"], one["restarts"])
+                for one in self.status()["instances"] if one["instance"].split("/")[0] in self.SERVICES}
+
+    def check_is_new(self):
+        status = self.status()
+        expect("shim versions", {host["shim_version"] for host in status["hosts"]}, {self.version})
+        if self.has_masters:
+            masters = self.c.instances("clusterctl-master").values()
+            expect("upgraded masters", [one["version"].startswith(self.version) for one in masters], [True] * 3)
+
+    def check_refuses(self, build, advice, lines):
+        before = self.processes()
+        for line in lines:
+            said = self.run(build, line, check=77).stderr
+            expect(f"the advice in {said!r}", (advice in said, "registry recover" in said), (True, False))
+        expect("processes", self.processes(), before)
+
+    def check_old_client_is_refused(self):
+        if self.release == "0.11.0":
+            self.check_refuses("old", "upgrade clusterctl",
+                               ("deploy web 3", "apply", "rollback web", "scale movable 2", "sync"))
+
+    def lose_host3(self, build):
+        """Switches it off, and waits until its instance of `movable` runs elsewhere."""
+        self.run(build, "migrate movable/0 --to host3")
+        self.c.bed.kill(3)
         wait_for(lambda: [(one["host"] != "host3", one["state"]) for one in
-                          c.registry_file(1)["services"]["movable"]["endpoints"]] == [(True, "ready")],
+                          self.c.registry_file(1)["services"]["movable"]["endpoints"]] == [(True, "ready")],
                  seconds=120, what="the failover")
-        c.bed.boot(3)
-        c.await_host(3)
-        wait_for(lambda: not c.processes(3, "services/movable/"), seconds=120, what="the removal of the old copy")
-        wait_for(lambda: not c.json("status", check=None).get("outages", True), what="the host's return")
-        self.run("new", "--lock-wait 60s serve --install")
-        version = surface.version_of(self.binaries["new"])
-        expect("the masters are upgraded",
-               [one["version"].startswith(version) for one in c.instances("clusterctl-master").values()], [True] * 3)
-        expect("the token's right", self.session_of(token)["settings"], True)
 
-    def session_of(self, token):
-        return json.loads(self.c.bed.exec(1, "curl", "--noproxy", "*", "--oauth2-bearer", token,
-                                          "http://127.0.0.1:8470/api/v1/session").stdout)
+    def regain_host3(self):
+        self.c.bed.boot(3)
+        self.c.await_host(3)
+        wait_for(lambda: not self.status().get("outages", True), seconds=120, what="the host's return")
+        wait_for(lambda: not any(one["host"] == "host3" and one["pid"] for one in self.status()["instances"]
+                                 if one["instance"] == "movable/0"), seconds=120, what="the stop of the stale copy")
 
-    def check_settings_token(self, release, token):
-        """Masters before 0.8.0 refuse it, and the old build rewrites its register."""
-        if is_at_least(release, "0.8.0"):
-            wait_for(lambda: self.session_of(token).get("settings"), what="the old master's acceptance")
-        else:
-            wait_for(lambda: "unknown" in self.session_of(token)["error"], what="the old master's refusal")
-            refused = self.run("new", "token add more --role deploy --service web --settings", check=77)
-            expect(f"the remedy in {refused.stderr}", "serve --install" in refused.stderr, True)
-        if is_at_least(release, "0.3.0"):
-            self.run("old", "token add other --role deploy --service web")
-            self.run("old", "token revoke other")
+    def in_one_step(self):
+        say("== one bootstrap, and then the new defaults")
+        with Load(self.c, ["web", "socket"]) as load:
+            before = self.processes()
+            self.check_refuses("new", "clusterctl bootstrap", ("deploy web 3", "restart web", "stop web"))
+            self.run("new", "bootstrap")
+            self.check_is_new()
+            self.check_old_client_is_refused()
+            refusal = self.run("new", "apply", check=77).stderr
+            for service in self.SERVICES:
+                expect(f"{service} in {refusal!r}", f"{service} runs as root: add `user: root`" in refusal, True)
+                self.c.append(f"services/{service}.yaml", "user: root\n")
+            self.run("new", "apply")
+            expect("`plan` is empty", self.c.json("plan")["empty"], True)
+            expect("processes", self.processes(), before)
+            self.check_ticker()
+            self.run("new", "rollback web")
+            expect("versions after the rollback", self.c.versions("web"), ["1", "1"])
+            load.check()
+        return load.answered
 
-    def fail_over_after_old_rotation(self):
-        """What the new build has recorded must not undo a later deploy or rotation by the old one."""
-        say("== a failover after the old build has deployed and changed a secret")
-        c = self.using("new")
-        versions = {"rotated": "1", "upgraded": "2"}
-        c.write("token", "first-token")
-        for service in versions:
-            c.web(service, place="{group: all, count: 1}", start_timeout="60s",
-                  more="failover: {after: 4s}\nsecrets: {token: {file: token}}\nenv: {TOKEN: '{{secret.token}}'}\n")
-            for version in "12":
-                c.release(service, version)
-            self.run("new", f"deploy {service} 1")
-            self.run("new", f"migrate {service}/0 --to host3")
-        self.run("old", "deploy upgraded 2")
-        c.write("token", "second-token")
-        for service in versions:
-            self.run("old", f"apply {service}")
-        expect("`plan` is empty", self.using("new").json("plan")["empty"], True)
-        c.bed.kill(3)
-        for service, version in versions.items():
-            [moved] = wait_for(lambda name=service: [one for one in c.registry_file(1)["services"][name]["endpoints"]
-                                                     if one["host"] != "host3"], seconds=120, what="the failover")
-            _, answer = c.get(moved)
-            expect(f"what {service} runs", (answer["version"], answer["env"]["TOKEN"]), (version, "second-token"))
+    def with_kills(self):
+        say("== a bootstrap that is killed at each step")
+        self.run("new", "bootstrap host1 host2")
+        self.lose_host3("old")
+        self.regain_host3()
+        with Load(self.c, ["web", "socket"]) as load:
+            before = self.processes()
+            for step in itertools.count(1):
+                steps, done = self.c.run_faulty(step, "kill", "--lock-wait", "2m", "bootstrap")
+                say(f"killed before: {steps[-1]}" if done.returncode < 0 else f"exit {done.returncode}")
+                if done.returncode >= 0:
+                    break
+                if steps[-1] == "raise release":
+                    self.lose_host3("old")
+                    self.regain_host3()
+            expect(f"the exit code, after {done.stderr}", done.returncode, 0)
+            expect("processes", self.processes(), before)
+            load.check()
+        self.check_is_new()
+        return load.answered
 
-    def check_new_keys_are_refused(self):
-        c = self.using("new")
-        image = pathlib.Path(c.directory, "image.tar")
-        image.write_bytes(shell().saved())
-        for keys, arguments in (("image: true", f"1 --image {image}"),
-                                ("user: auto\nrelease: none\nrun: [/bin/sleep, '9999']", "")):
-            c.manifest("novel", f"service: novel\nplace: {{hosts: [host1]}}\n{keys}\n")
-            done = self.run("new", f"deploy novel {arguments}", check=77)
-            expect(f"the remedy in {done.stderr}", "serve --install" in done.stderr, True)
-        pathlib.Path(c.inventory, "services/novel.yaml").unlink()
+    def with_a_host_that_is_off(self):
+        say("== a host that is off during the upgrade")
+        self.lose_host3("old")
+        self.run("new", "bootstrap", check=(2, 4))
+        self.check_old_client_is_refused()
+        self.regain_host3()
+        expect("old shims", [one["host"] for one in self.status()["problems"] if one["kind"] == "old-shim"], ["host3"])
+        self.c.bed.cut(2)
+        self.run("new", "restart ticker")  # needs the vote of host3
+        self.c.bed.heal(2)
+        wait_for(lambda: not self.status().get("outages", True), seconds=120, what="the return of host2")
+        self.run("new", "bootstrap")
+        self.check_is_new()
+        return 0
 
-    def check_shims_are_new(self):
-        expect("shim versions", self.shim_versions(), {self.using("new").json("version")["version"]})
-
-    def check_agreement(self, version):
-        """Both builds see nothing to change, the same endpoints and the same intact history."""
-        views = []
-        for build in self.binaries:
-            c = self.using(build)
-            expect(f"`plan` of the {build} build is empty", c.json("plan")["empty"], True)
-            history = c.json("history", "web")
-            expect(f"history problems according to the {build} build", history["problems"], [])
-            endpoints = c.endpoints("web")
-            expect("published versions", [one["version"] for one in endpoints], [version] * 2)
-            views.append(([one["digest"] for one in history["entries"]], [one["ports"] for one in endpoints]))
-        expect("history and endpoints according to the new build", views[1], views[0])
+    def with_etcd(self):
+        say("== the registry in etcd")
+        self.run("old", "serve --uninstall")
+        self.has_masters = False
+        with etcd_data.running_etcd(self.c, advertise=self.c.bed.addr):
+            self.run("old", "registry migrate --to etcd")
+            self.run("new", "bootstrap")
+            self.check_is_new()
+            self.check_old_client_is_refused()
+        return 0
 
     def check_ticker(self):
         lines = self.using("new").run("-o", "json", "logs", "ticker", "-n", "100000").stdout.splitlines()
@@ -283,45 +272,32 @@ def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--build", required=True, type=pathlib.Path, help="build directory of the current source")
     parser.add_argument("--old", type=pathlib.Path, action="append", default=[],
-                        help="build directory of a released commit; repeatable (default: build every release)")
+                        help="build directory of a released commit; repeatable (default: build " + ", ".join(UPGRADED) + ")")
     options = parser.parse_args()
     for directory in (options.build, *options.old):
         if not (directory / "clusterctl").exists():
             parser.error(f"{directory} contains no clusterctl; build it first")
     if not namespaces_permitted():
         sys.exit("compat: the test hosts need root and permission to create namespaces")
-    for old in options.old or map(build_released, RELEASES.values()):
-        compare(old.resolve() / "clusterctl", options.build.resolve() / "clusterctl")
+    for old in options.old or (build_released(RELEASES[release]) for release in UPGRADED):
+        upgrade_from(old.resolve() / "clusterctl", options.build.resolve() / "clusterctl")
 
 
-def compare(old, new):
+def upgrade_from(old, new):
     release = surface.version_of(old)
     started = time.monotonic()
-    with CompatCluster() as cluster:
-        comparison = Comparison(cluster, old, new)
-        comparison.create()
-        with Load(cluster, ["web", "socket"]) as load:
-            comparison.upgrade(load)
-            comparison.alternate(load, "old", "new", version="2", host="host3")
-            comparison.alternate(load, "new", "old", version="3", host="host2")
-        comparison.check_shims_are_new()
-        comparison.check_ticker()
-        if release != "0.1.0":
-            comparison.fail_over_with_old_masters(release)
-            comparison.fail_over_after_old_rotation()
-    if release == "0.3.0":
-        say("== upgrading the ingress under load")
-        load.answered += upgrade_ingress(old, new)
-    if release == "0.6.0":
-        say("== upgrading the ingress under load")
-        load.answered += upgrade_listener(old, new)
-    if release == "0.4.0":
-        say("== upgrading below running containers")
+    ways = [Upgrade.in_one_step]
+    if release == UPGRADED[-1]:
+        ways += [Upgrade.with_kills, Upgrade.with_a_host_that_is_off, Upgrade.with_etcd]
+    answered = 0
+    for way in ways:
+        with CompatCluster() as cluster:
+            answered += way(Upgrade(cluster, old, new))
+    if release != "0.1.0":
+        say("== the ingress under load, and running containers")
+        answered += upgrade_ingress(old, new)
         upgrade_containers(old, new)
-    if release == "0.9.0":
-        say("== the old command beside masters with ECDSA keys")
-        keep_ecdsa_keys(old, new)
-    say(f"compat: {release} passed in {time.monotonic() - started:.0f} s; {load.answered} requests, none failed")
+    say(f"compat: {release} passed in {time.monotonic() - started:.0f} s; {answered} requests, none failed")
 
 
 if __name__ == "__main__":

@@ -20,6 +20,7 @@
 #include "ops/core/probe.h"
 #include "ops/engine/change.h"
 #include "ops/fleet/other_cluster.h"
+#include "ops/ports/peers.h"
 #include "transport/bootstrap.h"
 #include "transport/fan_out.h"
 #include "transport/shell_quote.h"
@@ -175,6 +176,8 @@ Result<int> runBootstrap(Context& context, const std::vector<std::string>& names
   const Result<void> upgraded = hosts.size() == fleet->inventory().hosts.size()
                                     ? upgradeAfterShims(context, results)
                                     : Result<void>();
+  if (const auto operation = context.operation(); operation && !dry_run)
+    ops::pushPeers(**operation, hosts);
   Json list = Json::array();
   Table table({"HOST", "SHIM", "ROOT", "DETAIL"});
   size_t good = 0;

@@ -221,10 +221,22 @@ Result<std::vector<ops::RenderedInstance>> renderTarget(Context& context, const 
   return all;
 }
 
+// The omitted keys whose default is a rule, and not only a number.
+std::vector<std::string> keysWithRules(const protocol::GenerationSpec& spec) {
+  std::vector<std::string> keys;
+  for (const std::string& link : spec.links_waiting_once)
+    keys.push_back("connect." + link + ".wait");
+  if (spec.live && spec.live->is_patient) keys.emplace_back("health.live");
+  if (spec.may_start_late) keys.emplace_back("health.start_timeout");
+  if (spec.restart.retries_slowly) keys.emplace_back("restart.limit");
+  return keys;
+}
+
 void printSpec(Context& context, const protocol::GenerationSpec& spec, bool show_secrets) {
   protocol::GenerationSpec shown = show_secrets ? spec : ops::withoutSecrets(spec);
   if (!context.json()) return context.print(specText(shown));
   shown.secrets.clear(), shown.facts.clear();
+  shown.unset = keysWithRules(shown);
   context.printJson({{"format", 1}, {"generation", protocol::encode(shown)}});
 }
 

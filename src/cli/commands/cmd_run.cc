@@ -122,7 +122,7 @@ Result<int> runOneOffCommand(Context& context, const OneOffOptions& options) {
   const int exit_code = result.succeeded() ? kExitOk : kExitFailed;
   if (!context.json()) {
     if (result.succeeded() && outcome.masked_stdout && is_saved)
-      return fail(Code::kPartial,
+      return fail(Code::kFailed,
                   "the command has succeeded, but the file lacks the secrets in its output; to "
                   "save those too, run it with --stdin");
     if (result.succeeded()) return exit_code;

@@ -156,7 +156,7 @@ std::string manifestOfDraft(const ApplicationDraft& draft, const std::string& ho
   ManifestLines lines{"service: " + draft.options.name, fmt::format("place: {{hosts: [{}]}}", host),
                       draft.image ? "image: true" : "workdir: release", buildLine(draft, context)};
   if (draft.image) lines.emplace_back("init: auto");
-  if (draft.has_auto_user) lines.emplace_back("user: auto");
+  if (draft.image && draft.has_auto_user) lines.emplace_back("user: auto");
   if (!draft.memory_dirs.empty()) lines.push_back("tmpfs: " + yamlWords(draft.memory_dirs));
   if (!draft.migration.empty())
     lines.push_back("hooks:\n  pre_deploy: " +

@@ -12,7 +12,6 @@ constexpr char kPostgresKeys[] = R"(volumes: {data: /var/lib/postgresql}
 ports: {main: {inside: 5432, local: true}}   # only this host can connect
 env: {POSTGRES_USER: $APP, POSTGRES_DB: $APP, POSTGRES_PASSWORD: "{{secret.DB_PASSWORD}}", PGUSER: $APP}
 health: {ready: {exec: [pg_isready, -h, localhost], timeout: 10s}}
-stop: {grace: 5m}
 )";
 
 // Redis erases its arguments when it starts, so `ps` does not show the password.
@@ -21,7 +20,6 @@ ports: {main: {inside: 6379, local: true}}   # only this host can connect
 run: [redis-server, --appendonly, "yes", --requirepass, "{{secret.REDIS_PASSWORD | raw}}"]
 env: {REDISCLI_AUTH: "{{secret.REDIS_PASSWORD}}"}
 health: {ready: {exec: [redis-cli, -e, ping], timeout: 10s}}
-stop: {grace: 2m}
 )";
 
 constexpr BackingService kBackingServices[] = {

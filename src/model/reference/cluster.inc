@@ -142,7 +142,7 @@ R"json({
      "pattern": "^[0-9]+(ms|s|m|h|d)$"
     },
     "become": {
-     "description": "Selects the shim's user. With `none`, everything runs as the login. With `sudo`, the shim runs as root. Default: `none`.",
+     "description": "Selects the shim's user. With `none`, everything runs as the login. With `sudo`, the shim runs as root. Default: `sudo` if the login cannot write to `root`, else `none`.",
      "enum": [
       "none",
       "sudo"
@@ -272,12 +272,12 @@ R"json({
    }
   },
   "registry": {
-   "description": "The registry, which stores the desired state of the cluster. A change needs a reachable majority of its members. Default: the first three hosts, or the first host if there are fewer than three.",
+   "description": "The registry, which stores the desired state of the cluster. A change needs a reachable majority of its members. Default: see `registry.hosts`.",
    "type": "object",
    "additionalProperties": false,
    "properties": {
     "hosts": {
-     "description": "The registry members: 1, 3, 5 or 7 hosts. It is required unless `engine` is set. Default: the first three hosts, or the first host if there are fewer than three.",
+     "description": "The registry members: 1, 3, 5 or 7 hosts. It is required unless `engine` is set. Default: the members that the cluster has.",
      "anyOf": [
       {
        "type": [

@@ -413,7 +413,7 @@ R"json({
    }
   },
   "stateful": {
-   "description": "Declares that the data directory must never be left behind. Default: `false`.",
+   "description": "Declares that the data directory must never be left behind. Default: the files decide.",
    "type": [
     "boolean",
     "string"
@@ -955,7 +955,7 @@ R"json({
         "pattern": "^(true|True|TRUE|false|False|FALSE)$"
        },
        "public": {
-        "description": "Accepts that the port listens on a public address, although links or routes lead to the service. It only ends the warning of `doctor` and of the first deploy. Default: `false`.",
+        "description": "Accepts that anybody can reach the port on a public address, although links or routes lead to the service. Default: `false`.",
         "type": [
          "boolean",
          "string"
@@ -1417,7 +1417,7 @@ R"json({
    ]
   },
   "on_change": {
-   "description": "The action for each dependency when its endpoints change. `reload` uses the key `reload`, or sends SIGHUP without it. `none` only writes new config files. Default: `none`.",
+   "description": "The action for each dependency when its endpoints change. `reload` uses the key `reload`, or sends SIGHUP without it. `none` only writes new config files. Default: follows the endpoints that a config, `env` or `run` lists.",
    "type": "object",
    "additionalProperties": {
     "enum": [
@@ -1440,7 +1440,7 @@ R"json({
    }
   },
   "user": {
-   "description": "The user that runs the service. `auto` is a system account of the service or application, which a root shim creates. Users from NSS, such as `orders@corp.example.com` from LDAP, are accepted. Default: the shim's user.",
+   "description": "The user that runs the service. `auto` is a system account of the service or application, which a root shim creates. Users from NSS, such as `orders@corp.example.com` from LDAP, are accepted. Default: `auto`; the login under a rootless shim; the image's user with `image`.",
    "type": [
     "string",
     "number",
@@ -1580,104 +1580,122 @@ R"json({
    "additionalProperties": false,
    "properties": {
     "start_timeout": {
-     "description": "The time that an instance has to become ready, from 100ms to 1d. Default: `30s`.",
+     "description": "The time that an instance has to become ready, from 100ms to 1d. Default: `30s`, or `5m` while it waits for a port without `ready`.",
      "type": "string",
      "pattern": "^[0-9]+(ms|s|m|h|d)$"
     },
     "ready": {
-     "description": "The probe that decides when an instance has started. With `interval`, it also decides whether a running instance gets clients. Default: the instance is ready once it has run briefly.",
-     "type": "object",
-     "additionalProperties": false,
-     "properties": {
-      "tcp": {
-       "description": "The name of a port that must accept a connection.",
-       "type": [
-        "string",
-        "number",
-        "boolean"
-       ]
-      },
-      "http": {
-       "description": "An HTTP request, as `PORT_NAME:/PATH`. The response status decides the result.",
-       "type": [
-        "string",
-        "number",
-        "boolean"
-       ]
-      },
-      "grpc": {
-       "description": "A call of gRPC's standard health service, `grpc.health.v1.Health/Check`, as `PORT_NAME` or `PORT_NAME:/SERVICE`. Only `SERVING` passes.",
-       "type": [
-        "string",
-        "number",
-        "boolean"
-       ]
-      },
-      "host": {
-       "description": "The Host header of an `http` probe. Default: `localhost:PORT`.",
-       "type": [
-        "string",
-        "number",
-        "boolean"
-       ]
-      },
-      "status": {
-       "description": "The statuses that an `http` probe accepts. Default: 200 to 399.",
-       "anyOf": [
-        {
+     "description": "The probe that decides when an instance has started, and whether a running instance gets clients. Default: the instance is ready once it listens on one of its TCP ports; without such a port, once it has run briefly.",
+     "anyOf": [
+      {
+       "type": "object",
+       "additionalProperties": false,
+       "properties": {
+        "tcp": {
+         "description": "The name of a port that must accept a connection.",
          "type": [
-          "integer",
-          "string"
-         ],
-         "minimum": 200,
-         "maximum": 599,
-         "pattern": "^(0|[1-9][0-9]*)$"
+          "string",
+          "number",
+          "boolean"
+         ]
         },
-        {
+        "http": {
+         "description": "An HTTP request, as `PORT_NAME:/PATH`. The response status decides the result.",
+         "type": [
+          "string",
+          "number",
+          "boolean"
+         ]
+        },
+        "grpc": {
+         "description": "A call of gRPC's standard health service, `grpc.health.v1.Health/Check`, as `PORT_NAME` or `PORT_NAME:/SERVICE`. Only `SERVING` passes.",
+         "type": [
+          "string",
+          "number",
+          "boolean"
+         ]
+        },
+        "host": {
+         "description": "The Host header of an `http` probe. Default: `localhost:PORT`.",
+         "type": [
+          "string",
+          "number",
+          "boolean"
+         ]
+        },
+        "status": {
+         "description": "The statuses that an `http` probe accepts. Default: 200 to 399.",
+         "anyOf": [
+          {
+           "type": [
+            "integer",
+            "string"
+           ],
+           "minimum": 200,
+           "maximum": 599,
+           "pattern": "^(0|[1-9][0-9]*)$"
+          },
+          {
+           "type": "array",
+           "items": {
+            "type": [
+             "integer",
+             "string"
+            ],
+            "minimum": 200,
+            "maximum": 599,
+            "pattern": "^(0|[1-9][0-9]*)$"
+           }
+          }
+         ]
+        },
+        "exec": {
+         "description": "A program that must exit 0. Its items are templates, as in `run`.",
          "type": "array",
          "items": {
           "type": [
-           "integer",
-           "string"
-          ],
-          "minimum": 200,
-          "maximum": 599,
-          "pattern": "^(0|[1-9][0-9]*)$"
+           "string",
+           "number",
+           "boolean",
+           "null"
+          ]
          }
+        },
+        "notify": {
+         "description": "Uses sd_notify(3). The only valid value is `true`.",
+         "type": [
+          "boolean",
+          "string"
+         ],
+         "pattern": "^(true|True|TRUE|false|False|FALSE)$"
+        },
+        "timeout": {
+         "description": "The time limit for one readiness attempt, from 10ms to 1h. It is not allowed with `notify`. Default: `2s`.",
+         "type": "string",
+         "pattern": "^[0-9]+(ms|s|m|h|d)$"
+        },
+        "interval": {
+         "description": "Repeats the readiness probe at this interval, from 50ms to 1d. After three failures in a row, the leading master marks the instance's endpoint `unhealthy`, and the process keeps running. Default: `5s`; `30s` for `exec`; that of an image's HEALTHCHECK.",
+         "anyOf": [
+          {
+           "type": "string",
+           "pattern": "^[0-9]+(ms|s|m|h|d)$"
+          },
+          {
+           "enum": [
+            "off"
+           ]
+          }
+         ]
         }
-       ]
-      },
-      "exec": {
-       "description": "A program that must exit 0. Its items are templates, as in `run`.",
-       "type": "array",
-       "items": {
-        "type": [
-         "string",
-         "number",
-         "boolean",
-         "null"
-        ]
        }
       },
-      "notify": {
-       "description": "Uses sd_notify(3). The only valid value is `true`.",
-       "type": [
-        "boolean",
-        "string"
-       ],
-       "pattern": "^(true|True|TRUE|false|False|FALSE)$"
-      },
-      "timeout": {
-       "description": "The time limit for one readiness attempt, from 10ms to 1h. It is not allowed with `notify`. Default: `2s`.",
-       "type": "string",
-       "pattern": "^[0-9]+(ms|s|m|h|d)$"
-      },
-      "interval": {
-       "description": "Repeats the readiness probe at this interval, from 50ms to 1d. After three failures in a row, the leading master marks the instance's endpoint `unhealthy`, and the process keeps running. Default: the probe runs only at the start.",
-       "type": "string",
-       "pattern": "^[0-9]+(ms|s|m|h|d)$"
+      {
+       "enum": [
+        "off"
+       ]
       }
-     }
+     ]
     },
     "live": {
      "description": "The probe that runs repeatedly once the instance is ready. The shim restarts an instance that fails it.",
@@ -1763,17 +1781,17 @@ R"json({
        "pattern": "^(true|True|TRUE|false|False|FALSE)$"
       },
       "timeout": {
-       "description": "The time limit for one liveness attempt, from 10ms to 1h. It is not allowed with `notify`. Default: `500ms`.",
+       "description": "The time limit for one liveness attempt, from 10ms to 1h. It is not allowed with `notify`. Default: a late answer counts, and so does a server that is working off its accept queue.",
        "type": "string",
        "pattern": "^[0-9]+(ms|s|m|h|d)$"
       },
       "interval": {
-       "description": "The time between liveness attempts, from 50ms to 1d. Default: `1s`.",
+       "description": "The time between liveness attempts, from 50ms to 1d. Default: `5s`.",
        "type": "string",
        "pattern": "^[0-9]+(ms|s|m|h|d)$"
       },
       "failures": {
-       "description": "The number of consecutive failures that causes a restart. Default: `3`.",
+       "description": "The number of consecutive failures that causes a restart. Default: `6`.",
        "type": [
         "integer",
         "string"
@@ -1874,7 +1892,7 @@ R"json({
      ]
     },
     "grace": {
-     "description": "The time until the shim sends KILL to the whole process group, at most 1d. Default: `10s`.",
+     "description": "The time until the shim sends KILL to the whole process group, at most 1d. Default: `10s`; `5m` with `stateful`, if a process catches or blocks the signal.",
      "type": "string",
      "pattern": "^[0-9]+(ms|s|m|h|d)$"
     }
@@ -1906,7 +1924,7 @@ R"json({
      "pattern": "^([1-9][0-9]{0,3}|10000|[1-9][0-9]?%|100%)$"
     },
     "order": {
-     "description": "Decides whether the new process starts before or after the old one stops. Default: `start-first` if every port is `auto` or a passed socket and the service is not stateful, else `stop-first`.",
+     "description": "Decides whether the new process starts before or after the old one stops. Default: `start-first` if every port is `auto` or a passed socket and the service is neither stateful nor has lasting files, else `stop-first`.",
      "enum": [
       "start-first",
       "stop-first"
@@ -2014,7 +2032,7 @@ R"json({
      "pattern": "^(0|[1-9][0-9]*)$"
     },
     "mode": {
-     "description": "The permissions of the current and the rotated log files, including existing ones. Default: `\"0644\"` for new files, or `\"0640\"` with `user: auto`.",
+     "description": "The permissions of the current and the rotated log files, including existing ones. Default: `\"0640\"`.",
      "type": [
       "integer",
       "string"

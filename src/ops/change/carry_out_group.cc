@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 #include "base/text.h"
+#include "model/config/master_service.h"
 #include "model/config/unset_keys.h"
 #include "ops/advice/refusals.h"
 #include "ops/advice/remedies.h"
@@ -210,7 +211,8 @@ Result<void> prepareHosts(GroupRun& run, Change& change, const WantedService& wa
   hosts.insert(planned.intent.hosts.begin(), planned.intent.hosts.end());
   if (!planned.plan.empty())
     pushHostSettings(change.observer(), inUseAmong(operation.fleet, hosts), run.wanted.settings);
-  if (wanted.from_checkout && !planned.plan.empty()) {
+  if ((wanted.from_checkout || operation.secrets.runs_sources) && !planned.plan.empty() &&
+      !planned.intent.is_rollback && wanted.service.str() != kMasterService) {
     const std::vector<HostName> targets = hostsOf(planned.intent.reachable());
     pushPeers(operation, targets);
     if (operation.secrets.runs_sources) std::ignore = pushClusterRelease(operation, targets);

@@ -55,7 +55,7 @@ LinkList withKnownPorts(LinkList links, const LinkList& known, const PortRange& 
 Result<LinkList> withReservedPorts(LinkList links, const HostConnection& host,
                                    const PortRange& pool) {
   // A sample or a dry run has no shim to ask, and gets made-up ports.
-  if (host.bare) {
+  if (host.bare || !host.shim) {
     for (size_t i = 0; i < links.size(); ++i)
       if (!links[i].hasChosenPort())
         links[i].local_port = pool.last - static_cast<int>(i % pool.size());

@@ -25,6 +25,7 @@ void pushPeers(Operation& operation, const std::vector<HostName>& concerned) {
     return std::ranges::any_of(host->hello.addresses, isPublicAddress);
   };
   std::vector<HostName> known = concerned;
+  operation.fleet.begin(inventory.registry_hosts, Need::kShim);
   known.push_back(operation.fleet.awaitFirst(inventory.registry_hosts));
   if (std::ranges::none_of(connectedOf(operation.fleet, known), is_public) ||
       !checkoutApplies(operation, CheckoutUse::kIfCurrent))

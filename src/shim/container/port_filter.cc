@@ -11,6 +11,7 @@
 #include "base/append.h"
 #include "model/core/host_paths.h"
 #include "model/core/public_address.h"
+#include "shim/container/processes.h"
 #include "shim/os/proc.h"
 #include "shim/os/sealed_file.h"
 #include "shim/os/socket_address.h"
@@ -71,12 +72,13 @@ std::vector<sock_filter> programAdmitting(int family, const std::vector<std::str
   return program;
 }
 
-// Copies of the holder's sockets that have one of the generation's ports.
+// Copies of the runner's sockets that have one of the generation's ports.
 std::vector<Fd> publishedSockets(const protocol::GenerationSpec& spec, int holder) {
   std::vector<Fd> sockets;
   if (!spec.container || spec.container->host_network || holder <= 0) return sockets;
-  const Fd process(static_cast<int>(::syscall(SYS_pidfd_open, holder, 0)));
-  const auto descriptors = descriptorsOf(holder);
+  const int runner = runnerOf(holder);
+  const Fd process(static_cast<int>(::syscall(SYS_pidfd_open, runner, 0)));
+  const auto descriptors = descriptorsOf(runner);
   if (!process || !descriptors) return sockets;
   for (const auto& [number, target] : *descriptors) {
     if (!target.starts_with("socket:")) continue;

@@ -1,6 +1,5 @@
 service: app
 place: {group: apps, count: 1}
-user: auto
 env:
   REDIS_ADDRESS: "{{connect.redis.host}}:{{connect.redis.port}}"
   REDIS_PASSWORD: "{{secret.redis_password}}"

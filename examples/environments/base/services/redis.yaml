@@ -9,4 +9,3 @@ config: [{template: redis.conf.mustache, path: redis.conf}]
 vars: {maxmemory: 256mb}
 health:
   ready: {notify: true}   # Redis reports when it has loaded its data
-stop: {grace: 2m}

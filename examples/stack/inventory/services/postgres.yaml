@@ -8,4 +8,4 @@ ports: {main: 5432}
 config: [{template: pg-init.sh.mustache, path: init.sh}]
 hooks: {pre_start: [/bin/sh, "{{conf_dir}}/init.sh"]}
 health: {ready: {notify: true}, start_timeout: 10m}
-stop: {signal: INT, target: main, grace: 5m}
+stop: {signal: INT, target: main}

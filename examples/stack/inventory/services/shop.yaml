@@ -1,5 +1,4 @@
 service: shop
-user: auto
 place: {group: app, count: 1}
 connect: {db: postgres}
 env:

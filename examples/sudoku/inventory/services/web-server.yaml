@@ -5,8 +5,4 @@ ports: {main: auto}
 config: [{template: web.conf.mustache, path: web.conf}]
 depends_on: [sudoku-solver]     # start order, and no retiring the solvers under it
 vars: {motd: "asks the solvers"}
-health:
-  ready: {http: "main:/readyz", interval: 2s}
-  start_timeout: 30s
-stop: {signal: TERM, grace: 10s}
-upgrade: {batch: 1, order: start-first}
+health: {ready: {http: "main:/readyz"}}
