@@ -47,7 +47,7 @@ class ShortManifests(SharedCluster):
                 path = f"/opt/clusterctl/services/shop/{version}/{name}"
                 self.assertEqual((self.reads("shop", path), self.reads("blog", path)), (True, name == "page"), path)
         self.c.run("verify", "shop")
-        [log] = pathlib.Path(self.c.live_path(1, "services/shop/instances/0")).rglob("current*")
+        [log] = pathlib.Path(self.c.live_path(1, "services/shop/instances/0/log")).glob("current*")
         self.assertEqual(log.stat().st_mode & 0o777, 0o640)
 
     def test_an_instance_is_ready_once_it_listens_and_a_check_changes_in_place(self):
