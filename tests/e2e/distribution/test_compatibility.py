@@ -3,6 +3,7 @@
 
 import json
 import os
+import re
 import subprocess
 import sys
 import tempfile
@@ -63,18 +64,18 @@ class JsonKeysAndExitCodes(unittest.TestCase):
 class StoredData(unittest.TestCase):
     maxDiff = None
 
-    def test_all_of_0_1_0_opens_and_a_saved_plan_applies(self):
+    def test_all_of_0_1_0_opens(self):
         with CompatCluster() as self.c:
             self.open(stored_data.restore(self.c, HERE / "0.1.0/data.tar.gz"), "worker/0")
             self.check_host_files()
             self.check_client_library()
             self.check_changes()
 
-    def test_all_of_0_2_0_opens_and_a_saved_plan_applies(self):
+    def test_all_of_0_2_0_opens(self):
         with CompatCluster() as self.c:
             self.open(stored_data.restore(self.c, HERE / "0.2.0/data.tar.gz"), "worker/0", "db/0", "nightly/0")
             self.check_changes()
-            self.c.run("serve", "--uninstall")  # the recording lacks the masters' executable
+            self.c.run("serve", "--uninstall")
             self.assertNotIn(f"desired/{MASTERS}", self.c.json("registry", "show")["keys"])
             self.check_host_files(("warning", "the data of db is not backed up"))
             self.check_data_and_secret_move()
@@ -115,7 +116,7 @@ class StoredData(unittest.TestCase):
                       "shop-site/0", "shop-site/1", "shop-mailer/0", "clusterctl-ingress/0", "box/0")
             self.check_changes()
             self.c.run("serve", "--uninstall")
-            self.assertTrue(self.c.json("plan", "box")["empty"])
+            self.check_defaults_arrive_in_place("box")
             self.c.run("verify", "box")
             self.assertEqual(in_box("cat /notes/seed /notes/starts"), "from the image\n" + 2 * in_box("id -u"))
             self.assertEqual(json.loads(in_box("curl -sf $SITE"))["env"]["CLUSTERCTL_SERVICE"], "shop-site")
@@ -146,7 +147,7 @@ class StoredData(unittest.TestCase):
             self.check_changes()
             self.c.run("serve", "--uninstall")
             for service in "box", "ledger", "billing":
-                self.assertTrue(self.c.json("plan", service)["empty"], service)
+                self.check_defaults_arrive_in_place(service)
             self.assertIn("cctl", self.c.bed.exec(1, "nft list ruleset").stdout)
             self.assertIn("shop-site", self.c.run("run", "--inside", "box", "--", "sh", "-c", "curl -sf $SITE").stdout)
             rows = self.c.bed.live_root(1) / "opt/clusterctl/services/ledger/instances/0/data/rows"
@@ -163,7 +164,7 @@ class StoredData(unittest.TestCase):
             self.check_changes()
             self.c.run("serve", "--uninstall")
             for service in "box", "tenants", "pair":
-                self.assertTrue(self.c.json("plan", service)["empty"], service)
+                self.check_defaults_arrive_in_place(service)
                 self.c.run("verify", service)
             self.assertEqual([one["role"] for one in self.c.instances("pair").values()], ["standby", "primary"])
             visit = "curl -sfk --noproxy '*' --connect-to ::127.0.0.1: https://a.tenants.example.com"
@@ -185,7 +186,7 @@ class StoredData(unittest.TestCase):
             self.check_changes()
             self.c.run("serve", "--uninstall")
             for service in "wiki", "diary":
-                self.assertTrue(self.c.json("plan", service)["empty"], service)
+                self.check_defaults_arrive_in_place(service)
             self.assertEqual(inside("wiki-reader", "cat", "/notes/seed"), "from the image\n")
             self.c.edit("wiki", "  web:\n", "  web:\n    stateful: true\n    volumes: {pages: /pages}\n")
             self.c.run("apply", "wiki", "--yes")
@@ -211,7 +212,7 @@ class StoredData(unittest.TestCase):
             self.check_changes()
             self.c.run("serve", "--uninstall")
             for service in "gallery", "thumbs", "mail":
-                self.assertTrue(self.c.json("plan", service)["empty"], service)
+                self.check_defaults_arrive_in_place(service)
             self.assertEqual(wait_for(lambda: visit("2.js"), what="the route"), "script 2")
             self.assertEqual(visit("1.js"), "script 1")
 
@@ -237,7 +238,7 @@ class StoredData(unittest.TestCase):
                       "gallery/0", "thumbs/0", "mail/0", "quotes/0", "quotes/1", "quotes/2", "pricer/0")
             self.check_changes()
             self.c.run("serve", "--uninstall")
-            self.assertTrue(self.c.json("plan", "quotes")["empty"])
+            self.check_defaults_arrive_in_place("quotes")
             self.assertEqual([one["state"] for one in self.c.endpoints("quotes")], ["ready"] * 3)
             self.assertIn("<market>&lt;seed&gt;</market>", self.c.run("render", "quotes/1").stdout)
             self.c.run("cores", "pricer", "--fetch", "fetched", check=2)  # its program is of no release
@@ -262,7 +263,7 @@ class StoredData(unittest.TestCase):
             for keys in "keys", "ecdsa_keys":
                 self.assertEqual(sorted(masters[keys]), ["host1", "host2", "host3"])
             self.c.run("serve", "--uninstall")
-            self.assertTrue(self.c.json("plan", "rates")["empty"])
+            self.check_defaults_arrive_in_place("rates")
             self.assertEqual(states(), ["ready", "draining", "ready", "ready"])
             self.c.run("drain", "rates/0", "--yes")
             self.assertIn("min_serving", self.c.run("drain", "rates/2", "--yes", check=77).stderr)
@@ -270,6 +271,23 @@ class StoredData(unittest.TestCase):
                 self.c.run("undrain", instance)
             self.c.run("scale", "rates", "--reset", "--yes")
             self.assertEqual(states(), ["ready"] * 3)
+
+    @needs_containers
+    def test_all_of_0_11_0_opens_with_its_agent_shared_files_alert_and_passed_host(self):
+        with CompatCluster(containers=True) as self.c:
+            self.open(stored_data.restore(self.c, HERE / "0.11.0/data.tar.gz"), "worker/0", "db/0", "nightly/0",
+                      "shop-site/0", "shop-site/1", "shop-mailer/0", "clusterctl-ingress/0", "box/0", "ledger/0",
+                      "billing/0", "tenants/0", "pair/0", "pair/1", "wiki-web/0", "wiki-reader/0", "diary/0",
+                      "gallery/0", "thumbs/0", "mail/0", "quotes/0", "quotes/1", "quotes/2", "pricer/0",
+                      "rates/0", "rates/1", "rates/2", "rates/3", "forum-site/0", "forum-jobs/0", "prices/0",
+                      "prices/1")
+            self.check_changes()
+            self.c.run("serve", "--uninstall")
+            self.c.run("verify", "forum")
+            self.c.run("sync", check=(0, 2))
+            self.assertEqual(self.c.versions("prices"), ["1", "1"])
+            self.c.run("deploy", "clusterctl-consul")  # the recording lacks its executable
+            self.assertEqual(self.c.instances("clusterctl-consul")["clusterctl-consul/0"]["state"], "ready")
 
     def test_the_etcd_engine_of_0_2_0_opens(self):
         with CompatCluster() as self.c, etcd_data.restored(self.c, "0.2.0") as answers:
@@ -281,9 +299,22 @@ class StoredData(unittest.TestCase):
         def ready():
             return {name for name, one in self.c.instances().items() if one["state"] == "ready"}
 
-        self.c.run("bootstrap")
+        for host in "host1", "host2", "host3":  # only the shims
+            self.c.run("bootstrap", host)
         wait_for(lambda: ready() == {"web/0", "web/1", *beside_web}, what="the start of the services")
         self.check_answers(answers)
+        self.c.run("bootstrap", "--lock-wait", "2m")
+        refusal = self.c.run("plan", "web", check=77).stderr
+        for user, manifest in set(re.findall(r"add `user: (\w+)` to inventory/(\S+)", refusal)):
+            self.c.append(manifest, f"user: {user}\n")
+
+    def check_defaults_arrive_in_place(self, service):
+        def pids():
+            return {name: one["pid"] for name, one in self.c.instances(service).items()}
+
+        before = pids()
+        self.c.run("apply", service, "--lock-wait", "2m")
+        self.assertEqual((self.c.json("plan", service)["empty"], pids()), (True, before), service)
 
     def check_data_and_secret_move(self):
         (self.c.path / "inventory/password").unlink()
@@ -300,6 +331,8 @@ class StoredData(unittest.TestCase):
                 if query.startswith("resolve"):
                     for needs_a_leader in ("master", "outages"):
                         recorded.pop(needs_a_leader, None)
+                for from_defaults in ("spec_digest", "user"):  # `render` shows today's manifest
+                    recorded.get("generation", {}).pop(from_defaults, None)
                 for lock in recorded.get("locks", []):
                     for depends_on_now in ("age_ms", "expired", "expires_in_ms", "holder_gone"):
                         del lock[depends_on_now]
@@ -314,15 +347,13 @@ class StoredData(unittest.TestCase):
         self.c.run("verify")
         findings = self.c.json("doctor", check=None)["findings"]
         about_the_machine = {"disk", "inodes", "ports", "clock"}
-        self.assertTrue(any(one["check"] == "defaults" and "worker" in one["problem"] for one in findings))
-        findings = [one for one in findings if one["check"] != "defaults"]
         # The recording has an interrupted rollout, which is a finding once its lock is stale.
         findings = [one for one in findings if not one["problem"].startswith("locked: its first rollout")]
         self.assertEqual([(one["level"], one["problem"]) for one in findings if one["check"] not in about_the_machine],
                          list(expected))
         self.assertEqual(self.c.instances("worker")["worker/1"]["state"], "stopped")
         self.assertFalse(any(one.get("remade") for one in self.c.instances().values()))
-        self.assertTrue(self.c.json("plan", "worker")["empty"])
+        self.check_defaults_arrive_in_place("worker")
 
     def check_client_library(self):
         with tempfile.TemporaryDirectory() as directory:
@@ -335,7 +366,8 @@ class StoredData(unittest.TestCase):
                                            for one in self.c.endpoints("web")])
 
     def check_changes(self):
-        self.c.run("apply", "--plan", "web.plan", "--yes")
+        self.c.run("apply", "--plan", "web.plan", "--yes", check=7)  # it opens, and the manifest has changed since
+        self.c.run("apply", "web", "--lock-wait", "2m")
         self.assertTrue(self.c.json("plan", "web")["empty"])
         self.c.run("rollback", "web", "1")  # reads the stored spec
         self.assertEqual([one["version"] for one in self.c.endpoints("web")], ["1", "1"])
