@@ -38,6 +38,7 @@ RESERVED = {
     r"[dD]esired(\(\))?(\.|->)held\b|[!=]= EndpointState::kDraining":
         """ops/state/* ops/plan/desired_edits ops/commands/lifecycle ops/commands/migrate ops/commands/rollback
            ops/core/render ops/engine/sync ops/queries/condition""",
+    r"\bFailurePolicy( \w+)?\{": "ops/plan/failure_policy",  # all others name a PlanKind
     r"\bupdateDesired\(": "ops/effects/effects ops/state/records",
     r"\bDesiredEdit\s*\{|DesiredEdit \w+\s*[={]": "ops/plan/desired_edits",
 }

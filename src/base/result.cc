@@ -58,8 +58,9 @@ Error Error::context(std::string_view where) const {
 }
 
 tl::unexpected<Error> failErrno(int errno_value, std::string_view what) {
-  return fail(codeOfErrno(errno_value), "{}: {}", what,
-              std::generic_category().message(errno_value));
+  return fail(Error{codeOfErrno(errno_value),
+                    fmt::format("{}: {}", what, std::generic_category().message(errno_value)),
+                    errno_value == EEXIST ? Cause::kAlreadyExists : Cause::kUnspecified});
 }
 
 }  // namespace cctl

@@ -39,9 +39,11 @@ std::string_view codeName(Code code);
 Code codeFromName(std::string_view name);
 
 // A finer reason than the code, for callers that must act on it. Messages are for people only.
-// A cause stays within one process: it is not sent over the wire.
+// Only kSshLoginFailed is sent over the wire.
 enum class Cause {
   kUnspecified,
+  kAlreadyExists,     // EEXIST
+  kNeedsRoom,         // a host's disk is full, and the message ends with the advice to make room
   kLockLost,          // this command's lease expired or was taken over
   kPortInUse,         // the input is valid, but a port that it needs or drops is in use
   kCommandNotFound,   // the shell on a host did not find a command (exit status 127)

@@ -95,15 +95,10 @@ Result<const Inventory*> Context::inventory() {
   if (inventory_) return inventory_.get();
   LoadedInventory loaded = loadInventory(DiskFiles(), globals_.inventory);
   // What is merely untidy is told by `validate`, not by every command.
-  const auto is_readable = [&](const std::string& target) {
-    return loaded.readable.contains(ServiceName(target.substr(0, target.find('/'))));
-  };
-  const bool usable =
-      loaded.usable &&
-      (may_leave_out_ || (own_targets_ && std::ranges::all_of(*own_targets_, is_readable)));
+  const bool usable = loaded.usable && (may_leave_out_ || uses_deployed_);
   if (!loaded.ok() && !usable) return fail(toError(loaded.problems));
   if (usable) tellLeftOut(loaded.problems);
-  if (usable && own_targets_) loaded.usable = withStandIns(std::move(*loaded.usable));
+  if (usable && uses_deployed_) loaded.usable = withStandIns(std::move(*loaded.usable));
   auto read = std::make_shared<Inventory>(std::move(usable ? *loaded.usable : *loaded.inventory));
   // The model knows no environment.
   const std::string home = ssh::homeDirectory();
@@ -125,11 +120,11 @@ void Context::doWithoutInventory() {
 void Context::tellLeftOut(const std::vector<Problem>& problems) {
   const std::string all =
       problems.size() > 1 ? fmt::format(" for all {} problems", problems.size()) : "";
-  progress_.warning("", fmt::format("{}\n  going on {}; see `clusterctl validate`{}",
-                                    problems.front().text(),
-                                    own_targets_ ? "with what is deployed, and sending the masters nothing"
-                                                 : "without the services that are not in order",
-                                    all));
+  progress_.warning(
+      "", fmt::format("{}\n  going on {}; see `clusterctl validate`{}", problems.front().text(),
+                      uses_deployed_ ? "with what is deployed, and sending the masters nothing"
+                                     : "without the services that are not in order",
+                      all));
 }
 
 // A pool of hosts keeps the inventory that it began with, so this needs sessions of its own.

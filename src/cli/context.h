@@ -73,9 +73,9 @@ class Context {
   // From now on services whose manifests are not in order are left out, with a warning. Before
   // inventory().
   void doWithoutBadManifests() { may_leave_out_ = true; }
-  // For an emergency command, before inventory(): if only other manifests than those of `targets`
-  // have errors, it warns, and uses the deployed ones in their place.
-  void useDeployedForOthers(std::vector<std::string> targets) { own_targets_ = std::move(targets); }
+  // For a command that uses only what is deployed, before inventory(): if manifests have errors, it
+  // warns, and uses the deployed ones in their place.
+  void useDeployedManifests() { uses_deployed_ = true; }
   void allowDegraded(bool allows);
   // If none was named and the default one is missing, inventory() has only the default release
   // store.
@@ -155,7 +155,7 @@ class Context {
   Progress progress_;
   bool only_looks_ = false;
   bool may_leave_out_ = false;
-  std::optional<std::vector<std::string>> own_targets_;
+  bool uses_deployed_ = false;
   bool lacks_inventory_ = false;
   bool founds_anew_ = false;
   bool heeds_limit_ = false;

@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "protocol/instances.h"
 #include "protocol/messages.h"
@@ -54,6 +55,7 @@ struct EventsRequest {
   uint64_t after = 0;  // only events with a greater number
   std::optional<WallTime> since;
   bool follow = false;
+  std::vector<std::string> services{};  // only their events; empty: all
 };
 
 std::string eventName(EventKind kind);

@@ -324,11 +324,17 @@ CCTL_FIELDS(LogPosition) {
   v("inode", m.inode), v("offset", m.offset), v.maybe("stem", m.stem);
   v.maybe("after", m.after), v.maybe("time", m.time);
 }
+CCTL_FIELDS(LogsItem) {
+  v("inode", m.inode), v("offset", m.offset), v.maybe("stem", m.stem);
+  v.maybe("after", m.after), v.maybe("time", m.time);
+  v.maybe("at_present", m.is_at_present), v.maybe("waits", m.waits);
+}
 CCTL_FIELDS(LogsRequest) {
   v("instance", m.instance), v("lines", m.lines), v.maybe("follow", m.follow);
   v.maybe("positions", m.positions), v.maybe("from", m.from);
   v.maybe("since", m.since), v.maybe("until", m.until), v.maybe("grep", m.grep);
   v.maybe("masked", m.masked), v.maybe("context", m.context), v.maybe("former", m.former);
+  v.maybe("window", m.window);
 }
 CCTL_FIELDS(Event) {
   v("seq", m.seq), v("at", m.at), v("kind", m.kind), v.maybe("service", m.service);
@@ -338,6 +344,7 @@ CCTL_FIELDS(Event) {
 }
 CCTL_FIELDS(EventsRequest) {
   v.maybe("after", m.after), v.maybe("since", m.since), v.maybe("follow", m.follow);
+  v.maybe("services", m.services);
 }
 CCTL_FIELDS(CoresRequest) { v.maybe("service", m.service); }
 CCTL_FIELDS(Core) {
@@ -455,7 +462,9 @@ std::string encodeReply(const T& reply) {
 }
 
 std::string encodeError(const Error& error) {
-  return dumpJson(Json{{"error", {{"code", codeName(error.code)}, {"message", error.message}}}});
+  Json fields{{"code", codeName(error.code)}, {"message", error.message}};
+  if (error.cause == Cause::kSshLoginFailed) fields["cause"] = "login";
+  return dumpJson(Json{{"error", fields}});
 }
 
 static std::optional<Error> errorIn(const Json& json) {
@@ -467,7 +476,8 @@ static std::optional<Error> errorIn(const Json& json) {
     return found != error->end() && found->is_string() ? found->get<std::string>()
                                                        : std::string("?");
   };
-  return Error{codeFromName(text("code")), text("message")};
+  return Error{codeFromName(text("code")), text("message"),
+               text("cause") == "login" ? Cause::kSshLoginFailed : Cause::kUnspecified};
 }
 
 template <typename T>
@@ -533,6 +543,7 @@ CCTL_REQUEST(ShutdownRequest, "shutdown")
 CCTL_VALUE(Caller)
 CCTL_VALUE(InstanceRef)
 CCTL_VALUE(LogPosition)
+CCTL_VALUE(LogsItem)
 CCTL_VALUE(HelloReply)
 CCTL_VALUE(ReleaseFile)
 CCTL_VALUE(PushNeed)

@@ -5,6 +5,7 @@
 
 #include "cli/command.h"
 #include "cli/commands/after_failure.h"
+#include "cli/commands/batch_option.h"
 #include "cli/commands/instance_drain.h"
 #include "cli/commands/parallel_option.h"
 #include "cli/exit_codes.h"
@@ -24,6 +25,7 @@ struct LifecycleOptions {
   std::string host;
   std::string signal;
   size_t parallel = 0;
+  std::optional<Batch> batch;
   bool skip_unreachable = false;
   bool without_quorum = false;
   bool without_data = false;
@@ -102,6 +104,7 @@ Result<ops::LifecycleRequest> lifecycleRequest(Context& context, ops::Action act
   request.skip_unreachable = options.skip_unreachable;
   request.without_data = options.without_data;
   request.parallel = options.parallel;
+  request.batch = options.batch;
   request.dry_run = context.globals().dry_run;
   return request;
 }
@@ -131,8 +134,8 @@ std::string countedOutcomeText(ops::Action action, const ops::LifecycleOutcome& 
        {std::pair(failed, "failed"), std::pair(count, "not attempted")})
     if (number > 0) text += fmt::format(", {} {}", number, what);
   if (!unsaved.empty())
-    text += fmt::format(", but {} may start again if {} reboots", foldNames(unsaved),
-                        foldHosts(full));
+    text +=
+        fmt::format(", but {} may start again if {} reboots", foldNames(unsaved), foldHosts(full));
   return outcome.skipped.empty() ? text : text + "; skipped: " + foldHosts(outcome.skipped);
 }
 
@@ -169,7 +172,7 @@ Result<int> runJobs(Context& context, ops::Operation& operation, const Placement
 
 Result<int> runLifecycle(Context& context, ops::Action action, const LifecycleOptions& options) {
   if (action != ops::Action::kReload && action != ops::Action::kSignal)
-    context.useDeployedForOthers(options.targets);
+    context.useDeployedManifests();
   CCTL_TRY(const ops::LifecycleRequest request, lifecycleRequest(context, action, options));
   CCTL_TRY(const Inventory* inventory, context.inventory());
   if (action == ops::Action::kStop && inventory->serve.route &&
@@ -210,18 +213,18 @@ Result<int> runLifecycle(Context& context, ops::Action action, const LifecycleOp
   for (const ops::InstanceFailure& failure : outcome.failures) text += failureText(failure);
   if (outcome.error) text += outcome.error->message + "\n";
   if (!request.dry_run && !options.without_quorum)
-    text += describeAfterFailure(*operation, outcome.failures, outcome.skipped,
-                                 FailedInstances::kStay);
+    text +=
+        describeAfterFailure(*operation, outcome.failures, outcome.skipped, FailedInstances::kStay);
   if (action == ops::Action::kDrain && !outcome.done.empty())
     text += fmt::format(
         "{0} keeps running without traffic until you run 'clusterctl undrain {0}', or until it "
         "is restarted or replaced\n",
         selectionText(request));
-  text += request.dry_run ? fmt::format("{} {}: dry run, nothing was changed\n",
-                                        ops::actionName(action), selectionText(request))
-                          : fmt::format("{} {}: {}\n", ops::actionName(action),
-                                        selectionText(request),
-                                        countedOutcomeText(action, outcome));
+  text += request.dry_run
+              ? fmt::format("{} {}: dry run, nothing was changed\n", ops::actionName(action),
+                            selectionText(request))
+              : fmt::format("{} {}: {}\n", ops::actionName(action), selectionText(request),
+                            countedOutcomeText(action, outcome));
   context.print(text);
   return exit_code;
 }
@@ -239,6 +242,8 @@ std::function<Run(CLI::App&)> defineLifecycle(ops::Action action) {
     if (action == ops::Action::kRestart) {
       addParallelOption(app, options->parallel);
       app.get_option("--parallel")->excludes("--without-quorum");
+      addBatchOption(app, options->batch);
+      app.get_option("--batch")->excludes("--without-quorum");
     }
     if (action == ops::Action::kStart) app.add_flag("--now", options->now);
     if (action == ops::Action::kStart)
@@ -266,7 +271,11 @@ std::vector<Command> changeCommands() {
        "Instances",
        defineLifecycle(Action::kStop),
        {}},
-      {"restart", "Restart instances in batches", "Instances", defineLifecycle(Action::kRestart), {}},
+      {"restart",
+       "Restart instances in batches",
+       "Instances",
+       defineLifecycle(Action::kRestart),
+       {}},
       {"reload",
        "Make instances reload their config",
        "Instances",

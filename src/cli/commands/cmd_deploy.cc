@@ -5,6 +5,7 @@
 
 #include "base/temp_dir.h"
 #include "cli/command.h"
+#include "cli/commands/batch_option.h"
 #include "cli/commands/host_packages.h"
 #include "cli/commands/release_add.h"
 #include "cli/commands/release_image.h"
@@ -155,7 +156,7 @@ Result<int> runDeploy(Context& context, DeployOptions options) {
 }
 
 Result<int> runRollback(Context& context, const DeployOptions& options) {
-  context.useDeployedForOthers({options.service});
+  context.useDeployedManifests();
   CCTL_TRY(ops::DeployRequest request, deployRequest(context, options));
   std::optional<Version> version;
   if (!options.version.empty()) {
@@ -183,6 +184,7 @@ std::shared_ptr<DeployOptions> addDeployOptions(CLI::App& app) {
   app.add_flag("--skip-unreachable", options->request.skip_unreachable);
   app.add_flag("--no-rollback", options->no_rollback);
   app.add_option("--evidence", options->request.evidence);
+  addBatchOption(app, options->request.batch);
   return options;
 }
 

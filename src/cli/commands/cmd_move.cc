@@ -108,6 +108,7 @@ Result<HostName> hostNamed(Context& context, const std::string& name) {
 }
 
 Result<int> runMigrate(Context& context, const MigrateOptions& options) {
+  context.useDeployedManifests();
   ops::MigrateRequest request;
   CCTL_TRY(request.target, asUsage(parseTarget(options.target)));
   if (!options.from.empty()) {
@@ -269,6 +270,7 @@ std::string drainResult(const ops::DrainRequest& request, const ops::DrainOutcom
 }
 
 Result<int> runDrain(Context& context, const DrainOptions& options) {
+  context.useDeployedManifests();
   if (options.stop && options.leave)
     return fail(Code::kUsage, "--stop and --leave exclude each other");
   if (namesInstance(options.host)) {
@@ -380,6 +382,7 @@ std::string undrainResult(const ops::UndrainRequest& request, const ops::Undrain
 }
 
 Result<int> runUndrain(Context& context, const std::string& name, ops::UndrainRequest request) {
+  context.useDeployedManifests();
   if (namesInstance(name)) {
     if (request.back || request.keep_data || request.parallel > 0 || request.accept_links)
       return fail(onlyForHosts("--back, --parallel and the options for data"));

@@ -104,6 +104,7 @@ Run defineLockShow(CLI::App& app) {
 }
 
 Result<int> runLockBreak(Context& context, const std::string& text) {
+  context.useDeployedManifests();
   CCTL_TRY(const ServiceName service, asUsage(parseServiceName(text)));
   CCTL_TRY(ops::Operation * operation, registersOnly(context));
   const auto lock = ops::readLock(operation->registers, service.str());

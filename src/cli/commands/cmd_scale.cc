@@ -134,7 +134,7 @@ int scaleExitCode(const ops::ScaleOutcome& outcome) {
 }
 
 Result<int> runScale(Context& context, const ScaleOptions& options) {
-  context.useDeployedForOthers({options.service});
+  context.useDeployedManifests();
   CCTL_TRY(const ops::ScaleRequest request, scaleRequest(context, options));
   CCTL_TRY(ops::Operation * operation, context.operation());
   CCTL_TRY(const ops::ScaleOutcome outcome, ops::scale(*operation, request));

@@ -109,6 +109,7 @@ std::string deployResult(const ops::DeployRequest& request, const ops::DeployOut
       text += "; post_deploy did not succeed, and the same deploy runs it again";
     return text + "\n";
   }
+  if (outcome.ended_in_watch) return fmt::format("{}: {}\n", what, outcome.error->message);
   if (outcome.not_begun)
     return fmt::format("{}: failed after {}; no instance was changed\n", what, took);
   if (outcome.unrecorded)
@@ -232,7 +233,8 @@ int showOutcomes(Context& context, const ops::DeployRequest& request,
   text += failureSummary(outcome.failures, is_verbose);
   if (const auto later = outcome.laterFailures(); !later.empty())
     text += failureSummary(later, is_verbose);
-  if (outcome.error && outcome.error->code != Code::kCancelled && !outcome.unrecorded)
+  if (outcome.error && outcome.error->code != Code::kCancelled && !outcome.unrecorded &&
+      !outcome.ended_in_watch)
     text += errorBeyond(outcome.failures, *outcome.error);
   text += evidenceText(outcome);
   if (context.inMaster() && !outcome.evidence.empty())

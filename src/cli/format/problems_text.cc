@@ -12,8 +12,7 @@ namespace {
 
 // "host3 is down since TIME: REASON", or "SUBJECT: CAUSE".
 std::string headlineOf(const serve::ClusterProblem& problem) {
-  if (problem.kind != serve::ProblemKind::kHost || !problem.text.starts_with("is "))
-    return about(problem.subject(), problem.text);
+  if (!problem.is_lost_host) return about(problem.subject(), problem.text);
   std::string text = problem.text;
   if (problem.since)
     text.insert(std::min(text.find(':'), text.size()), " since " + formatTime(*problem.since));

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <optional>
 #include <tuple>
 #include <vector>
 
@@ -11,7 +12,7 @@ namespace cctl {
 namespace {
 
 constexpr size_t kContext = 3;
-constexpr size_t kMostCells = 16u << 20;  // of the table of common subsequences
+constexpr size_t kMostEdits = 4096;  // the search needs memory for the square of their number
 
 using Lines = std::vector<std::string_view>;
 
@@ -34,33 +35,51 @@ void addAll(std::vector<Edit>& edits, char sign, const Lines& lines, size_t from
   for (size_t i = from; i < to; ++i) edits.push_back({sign, lines[i]});
 }
 
-// The part in the middle, by the longest common subsequence.
-void compareMiddle(const Lines& old_lines, const Lines& new_lines, std::vector<Edit>& edits) {
-  const size_t rows = old_lines.size(), columns = new_lines.size();
-  if (rows * columns > kMostCells) {
-    addAll(edits, '-', old_lines, 0, rows);
-    addAll(edits, '+', new_lines, 0, columns);
-    return;
-  }
-  std::vector<uint32_t> common((rows + 1) * (columns + 1), 0);
-  const auto cell = [&](size_t i, size_t j) -> uint32_t& { return common[i * (columns + 1) + j]; };
-  for (size_t i = rows; i-- > 0;)
-    for (size_t j = columns; j-- > 0;)
-      cell(i, j) = old_lines[i] == new_lines[j] ? cell(i + 1, j + 1) + 1
-                                                : std::max(cell(i + 1, j), cell(i, j + 1));
-  size_t i = 0, j = 0;
-  while (i < rows && j < columns) {
-    if (old_lines[i] == new_lines[j]) {
-      edits.push_back({' ', old_lines[i]});
-      ++i, ++j;
-    } else if (cell(i + 1, j) >= cell(i, j + 1)) {
-      edits.push_back({'-', old_lines[i++]});
-    } else {
-      edits.push_back({'+', new_lines[j++]});
+// The search of Myers (1986) for the fewest edits. rounds[d][a] is how many old lines can be
+// passed with d edits, of which a are additions.
+using Rounds = std::vector<std::vector<uint32_t>>;
+
+bool endsWithAddition(const Rounds& rounds, size_t edits, size_t added) {
+  return added == edits || (added > 0 && rounds[edits - 1][added] < rounds[edits - 1][added - 1]);
+}
+
+// Returns the number of additions, or nullopt if the texts differ in too many lines.
+std::optional<size_t> searchEdits(const Lines& old_lines, const Lines& new_lines, Rounds& rounds) {
+  for (size_t edits = 0; edits <= kMostEdits; ++edits) {
+    rounds.emplace_back(edits + 1);
+    for (size_t added = 0; added <= edits; ++added) {
+      size_t i = edits == 0                               ? 0
+                 : endsWithAddition(rounds, edits, added) ? rounds[edits - 1][added - 1]
+                                                          : rounds[edits - 1][added] + 1;
+      size_t j = i + added - (edits - added);
+      while (i < old_lines.size() && j < new_lines.size() && old_lines[i] == new_lines[j]) ++i, ++j;
+      rounds[edits][added] = static_cast<uint32_t>(i);
+      if (i == old_lines.size() && j == new_lines.size()) return added;
     }
   }
-  addAll(edits, '-', old_lines, i, rows);
-  addAll(edits, '+', new_lines, j, columns);
+  return std::nullopt;
+}
+
+// The part between the common head and the common tail.
+void compareMiddle(const Lines& old_lines, const Lines& new_lines, std::vector<Edit>& edits) {
+  Rounds rounds;
+  const std::optional<size_t> additions = searchEdits(old_lines, new_lines, rounds);
+  if (!additions) {
+    addAll(edits, '-', old_lines, 0, old_lines.size());
+    addAll(edits, '+', new_lines, 0, new_lines.size());
+    return;
+  }
+  std::vector<Edit> backwards;
+  size_t i = old_lines.size(), j = new_lines.size();
+  for (size_t left = rounds.size() - 1, added = *additions; left > 0; --left) {
+    const bool adds = endsWithAddition(rounds, left, added);
+    const size_t after_edit = adds ? rounds[left - 1][added - 1] : rounds[left - 1][added] + 1;
+    for (; i > after_edit; --j) backwards.push_back({' ', old_lines[--i]});
+    backwards.push_back(adds ? Edit{'+', new_lines[--j]} : Edit{'-', old_lines[--i]});
+    if (adds) --added;
+  }
+  addAll(edits, ' ', old_lines, 0, i);
+  edits.insert(edits.end(), backwards.rbegin(), backwards.rend());
 }
 
 std::vector<Edit> compare(const Lines& old_lines, const Lines& new_lines) {

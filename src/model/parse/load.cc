@@ -73,15 +73,14 @@ class Loader {
       inventory_.digest = digest();
       loaded.inventory = std::move(inventory_);
     } else if (cluster_read_) {
-      loaded.usable = usablePart(loaded.problems, loaded.readable);
+      loaded.usable = usablePart(loaded.problems);
     }
     return loaded;
   }
 
  private:
   // Nothing when what is wrong lies in cluster.yaml, whoever found it.
-  std::optional<Inventory> usablePart(const std::vector<Problem>& problems,
-                                      std::set<ServiceName>& readable) const {
+  std::optional<Inventory> usablePart(const std::vector<Problem>& problems) const {
     std::set<std::string> bad_files;
     for (const Problem& problem : problems) {
       const std::string& file = problem.where.file;
@@ -89,9 +88,6 @@ class Loader {
       if (!isInFolder(file, "services")) return std::nullopt;
       bad_files.insert(file);
     }
-    for (const auto& [name, manifest] : inventory_.services)
-      if (!bad_files.contains(manifest.where.file))
-        readable.insert({name, inventory_.applicationOf(name)});
     const auto is_missing = [&](const ServiceName& name) {
       return !inventory_.services.contains(name);
     };
@@ -260,7 +256,8 @@ class Loader {
     if (cluster_read_ && inventory_.ingress)
       addService(ingressManifest(*inventory_.ingress, inventory_.serve.route,
                                  inventory_.source.find("ingress")->where()));
-    const Node* consul = cluster_read_ && inventory_.consul ? inventory_.source.find("consul") : nullptr;
+    const Node* consul =
+        cluster_read_ && inventory_.consul ? inventory_.source.find("consul") : nullptr;
     if (consul != nullptr) addService(consulAgentManifest(inventory_, consul->where()));
     for (const Node& node : manifests)
       if (node.find("processes") == nullptr) addService(node);

@@ -17,9 +17,6 @@ struct LoadedInventory {
   // When all problems are of services and templates: the hosts, and the services that are in order.
   // For commands that only look, which are wanted most when something is wrong.
   std::optional<Inventory> usable;
-  // With `usable`: the services and applications whose own manifests have no errors. `usable` lacks
-  // those of them that depend on one that it lacks.
-  std::set<ServiceName> readable;
   std::vector<Problem> problems;  // sorted; each one is fatal
   std::vector<Problem> warnings;
 

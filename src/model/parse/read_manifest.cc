@@ -19,6 +19,7 @@
 #include "model/parse/read_workload.h"
 #include "model/parse/reader.h"
 #include "model/parse/schema.h"
+#include "model/plan/batch_rule.h"
 
 namespace cctl {
 namespace {
@@ -138,17 +139,6 @@ Result<RestartLimit> parseRestartLimit(std::string_view text) {
   if (window < Millis(1) || window > kDay)
     return fail(Code::kBadInput, "{} is not between 1ms and 1d", formatDuration(window));
   return RestartLimit{static_cast<int>(*count), window};
-}
-
-Result<Batch> parseBatch(std::string_view text) {
-  const bool percent = !text.empty() && text.back() == '%';
-  if (percent) text.remove_suffix(1);
-  const auto value = parseInteger(text);
-  if (!value || *value < 1 || *value > (percent ? 100 : 10'000))
-    return fail(Code::kBadInput,
-                "\"{}\" is neither a number of instances nor a percentage; write like 2 or 25%",
-                printable(text));
-  return Batch{static_cast<int>(*value), percent};
 }
 
 // "admin:/healthz"

@@ -29,13 +29,21 @@ std::vector<InstanceId> batchOf(const Wave& wave) {
 
 }  // namespace
 
+bool isBuiltIn(const Manifest& manifest) {
+  const std::string& name = manifest.service.str();
+  return name == kMasterService || name == kIngressService || name == kConsulService;
+}
+
+Millis watchOfRecovery(const Manifest& manifest) {
+  if (isBuiltIn(manifest)) return Millis(0);
+  return hasDefaultWatch(manifest) ? kFirstBatchWatch
+                                   : std::min(manifest.upgrade.observe, kFirstBatchWatch);
+}
+
 void watchFirstBatch(const Manifest& manifest, const ServiceState& before, bool is_upgrade,
                      Plan& plan) {
-  // The built-in services run no program of the user's, and a replica set has rules of its own.
-  if (!hasDefaultWatch(manifest) || manifest.isReplicaSet() ||
-      manifest.service.str() == kMasterService || manifest.service.str() == kIngressService ||
-      manifest.service.str() == kConsulService)
-    return;
+  // A replica set has rules of its own.
+  if (!hasDefaultWatch(manifest) || manifest.isReplicaSet() || isBuiltIn(manifest)) return;
   const auto is_batch = [](const Wave& wave) { return !batchOf(wave).empty(); };
   for (auto wave = plan.waves.begin(); wave != plan.waves.end(); ++wave) {
     const bool upgrades = is_upgrade && !itemsOf<StartStep>(planOf(wave->steps)).empty();

@@ -39,22 +39,52 @@ size_t canaryOf(const Upgrade& upgrade, int total) {
   return upgrade.canary ? static_cast<size_t>(upgrade.canary->of(total)) : 0;
 }
 
-// Adds one wave for the first `canary` items, which uses the canary up, and one for each batch. No
-// wave has more than `most` items.
-template <typename Item, typename WaveOf>
-void addBatches(const std::vector<Item>& items, size_t& canary, size_t batch, size_t most,
-                const WaveOf& wave_of, Plan& plan) {
-  for (auto first = items.begin(); first != items.end();) {
-    const size_t size = std::min(most, canary > 0 ? canary : std::max<size_t>(batch, 1));
-    const auto last = first + std::min(items.end() - first, static_cast<std::ptrdiff_t>(size));
-    plan.waves.push_back(wave_of(std::vector<Item>(first, last)));
-    plan.waves.back().canary = std::exchange(canary, canary - std::min(canary, size)) > 0;
-    first = last;
-  }
-}
-
 using cctl::idOf;
 const InstanceId& idOf(const Change& change) { return change.target.instance; }
+const HostName& hostOfItem(const Change& change) { return change.target.host; }
+const HostName& hostOfItem(const ObservedInstance& instance) { return instance.host; }
+
+// Cuts the instances of one plan into waves.
+struct BatchCutter {
+  size_t canary = 0;  // so many instances are still to go first
+  // If set, instances go one at a time until this holds for one, which then has proven the change.
+  std::function<bool(const InstanceId&)> proves{};
+
+  struct Size {
+    size_t batch;
+    size_t most = SIZE_MAX;                // also of a canary
+    std::map<HostName, size_t> by_host{};  // the most of a batch; other hosts have no limit
+  };
+
+  template <typename Item, typename WaveOf>
+  void addWaves(std::vector<Item> items, const Size& limits, const WaveOf& wave_of, Plan& plan) {
+    while (!items.empty()) {
+      const size_t usual = proves ? 1 : std::max<size_t>(limits.batch, 1);
+      const size_t size = std::min(limits.most, canary > 0 ? canary : usual);
+      std::map<HostName, size_t> room = canary > 0 ? decltype(room)() : limits.by_host;
+      std::vector<Item> part;
+      std::vector<Item> rest;
+      for (Item& one : items) {
+        const auto left = room.find(hostOfItem(one));
+        const bool fits = part.size() < size && (left == room.end() || left->second > 0);
+        if (fits && left != room.end()) --left->second;
+        (fits ? part : rest).push_back(std::move(one));
+      }
+      items = std::move(rest);
+      plan.waves.push_back(wave_of(part));
+      plan.waves.back().canary = std::exchange(canary, canary - std::min(canary, size)) > 0;
+      for (const Item& one : part)
+        if (proves && proves(idOf(one))) proves = nullptr;
+    }
+  }
+};
+
+// As for the watch of the first batch, an instance that was failing already proves nothing.
+std::function<bool(const InstanceId&)> wasWell(const ServiceState& before) {
+  return [&before](const InstanceId& id) {
+    return !before.crashing.contains(id) && !before.lapsed.contains(id);
+  };
+}
 
 // Takes the instances that do not serve out of `items`.
 template <typename Item>
@@ -123,12 +153,9 @@ ObserveStep observeReloaded(std::vector<InstanceId> ids, Millis observe) {
 
 class Planner {
  public:
-  explicit Planner(const PlanInput& input)
-      : input_(input),
-        groups_(groupByPlace(input.observed)),
-        canary_(input.only_adds
-                    ? 0
-                    : canaryOf(input.manifest->upgrade, static_cast<int>(input.placement.size()))) {
+  explicit Planner(const PlanInput& input) : input_(input), groups_(groupByPlace(input.observed)) {
+    if (!input.only_adds)
+      cutter_.canary = canaryOf(input.manifest->upgrade, static_cast<int>(input.placement.size()));
   }
 
   Plan plan() {
@@ -141,8 +168,6 @@ class Planner {
         makeWay(generations);
     const bool serving = std::any_of(input_.observed.begin(), input_.observed.end(),
                                      [](const ObservedInstance& o) { return o.running; });
-    const auto batch = static_cast<size_t>(
-        input_.manifest->upgrade.batch.of(static_cast<int>(input_.placement.size())));
     const auto turn = [&](const Change& one) { return principal(groups_.at(one.target))->turn(); };
     std::ranges::stable_sort(replacements_, {}, [&](const Change& one) {
       return principal(groups_.at(one.target))->turnAmong(input_.stateful);
@@ -151,17 +176,19 @@ class Planner {
     if (input_.is_recovery) addRepairs();
     if (scalesOut())
       addWithinBounds(*input_.scale_out);
-    else
-      addWaves(creates_, serving ? batch : creates_.size(), &Planner::addCreate);
-    addReplacements(batch);
-    addWaves(reloads_, batch, &Planner::addReload);
+    else if (!serving)
+      addWaves(creates_, {creates_.size()}, &Planner::addCreate);
+    chooseFirstBatch();
+    if (!scalesOut() && serving)
+      addWaves(creates_, sizeOf(UpgradeOrder::kStartFirst), &Planner::addCreate);
+    addReplacements();
+    addWaves(reloads_, sizeOf(UpgradeOrder::kStopFirst), &Planner::addReload);
     if (input_.is_upgrade) observeFirstBatch(*input_.manifest, plan_);
     // A stateful service may have changed its data, which a rollback would not undo.
     if ((input_.is_upgrade || (input_.force && serving)) && !input_.is_known_good &&
-        !input_.stateful && !input_.manifest->stateful)
+        !input_.is_recovery && !input_.stateful && !input_.manifest->stateful)
       watchFirstBatch(*input_.manifest, input_.before, input_.is_upgrade, plan_);
     if (!canaries_left_) addRemovals();
-    plan_.is_recovery = input_.is_recovery;
     plan_.watches_answers = input_.is_upgrade && !input_.is_known_good &&
                             !input_.manifest->routes.empty() &&
                             input_.manifest->upgrade.errors.is_on;
@@ -188,8 +215,7 @@ class Planner {
   bool mustStopFirst(const ObservedInstance& old) const {
     const bool may_share_data = input_.manifest->overlaps() && old.primary_probe.empty();
     return ((input_.stateful || old.stateful) && !may_share_data) || old.job || holdsPort(old) ||
-           !old.difference.new_volumes.empty() ||
-           changesUser(old, *input_.manifest);
+           !old.difference.new_volumes.empty() || changesUser(old, *input_.manifest);
   }
 
   bool isStartedOn(const HostName& host) const {
@@ -313,7 +339,7 @@ class Planner {
     std::map<HostName, size_t> starts;
     for (const Change& one : creates_)
       waves[starts[one.target.host]++ / bounds.of(one.target.host)].push_back(one);
-    for (const auto& [number, wave] : waves) addWaves(wave, wave.size(), &Planner::addCreate);
+    for (const auto& [number, wave] : waves) addWaves(wave, {wave.size()}, &Planner::addCreate);
   }
 
   // No client depends on an instance that is down, so it needs no canary, batch or withdrawal.
@@ -329,8 +355,9 @@ class Planner {
     std::ranges::sort(changes, {}, &Change::target);
     const std::vector<InstanceId> ids = instancesOf(targetsOf(changes));
     const bool publishes_first = input_.before.is_outage || observe(ids).duration == Millis(0);
-    Wave wave{titleOf(changes),
-              {StartStep{.items = targetsOf(changes), .is_repair = true, .publishes = publishes_first}}};
+    Wave wave{
+        titleOf(changes),
+        {StartStep{.items = targetsOf(changes), .is_repair = true, .publishes = publishes_first}}};
     if (publishes_first)
       wave.steps.insert(wave.steps.end(), {PublishStep{ids}, observe(ids)});
     else
@@ -340,29 +367,49 @@ class Planner {
     plan_.waves.push_back(std::move(wave));
   }
 
-  // A batch that has all of them stays one wave.
-  void addReplacements(size_t batch) {
-    const size_t most = startsFirst(replacements_) ? SIZE_MAX : input_.batching.most_down;
-    if (input_.batching.broken_first &&
-        std::min(most, canary_ > 0 ? canary_ : batch) < replacements_.size())
-      addWaves(takeBroken(replacements_, input_.before), batch, &Planner::addReplacement);
-    addWaves(replacements_, batch, &Planner::addReplacement, most);
+  // A rollback has nothing to prove, except that a stopped instance can start again.
+  void chooseFirstBatch() {
+    if (!input_.batch.beginsWithOne()) return;
+    if (!input_.is_known_good)
+      cutter_.proves = wasWell(input_.before);
+    else if (!startsFirst(replacements_))
+      cutter_.proves = [this](const InstanceId& id) { return input_.before.serving.contains(id); };
   }
 
-  void addWaves(std::vector<Change> changes, size_t batch,
-                void (Planner::*add_steps)(Wave&, const std::vector<Change>&),
-                size_t most = SIZE_MAX) {
+  BatchCutter::Size sizeOf(UpgradeOrder order) const {
+    BatchCutter::Size size{input_.batch.sizeFor(*input_.manifest, input_.placement.size(), order)};
+    if (order == UpgradeOrder::kStopFirst) return size;
+    for (const Placed& one : input_.placement) ++size.by_host[one.host];
+    for (auto& [host, count] : size.by_host) count = input_.batch.mostOnHost(count);
+    return size;
+  }
+
+  // A batch that has all of them stays one wave.
+  void addReplacements() {
+    const bool starts_first = startsFirst(replacements_);
+    BatchCutter::Size size =
+        sizeOf(starts_first ? UpgradeOrder::kStartFirst : UpgradeOrder::kStopFirst);
+    const size_t most = starts_first ? SIZE_MAX : input_.batching.most_down;
+    if (input_.batching.broken_first &&
+        std::min(most, cutter_.canary > 0 ? cutter_.canary : size.batch) < replacements_.size())
+      addWaves(takeBroken(replacements_, input_.before), size, &Planner::addReplacement);
+    size.most = most;
+    addWaves(replacements_, size, &Planner::addReplacement);
+  }
+
+  void addWaves(std::vector<Change> changes, const BatchCutter::Size& size,
+                void (Planner::*add_steps)(Wave&, const std::vector<Change>&)) {
     if (canaries_left_) {
-      canary_ = std::min(*canaries_left_, changes.size());
-      *canaries_left_ -= canary_;
-      changes.resize(canary_);
+      cutter_.canary = std::min(*canaries_left_, changes.size());
+      *canaries_left_ -= cutter_.canary;
+      changes.resize(cutter_.canary);
     }
     const auto wave_of = [&](const std::vector<Change>& part) {
       Wave wave{titleOf(part), {}};
       (this->*add_steps)(wave, part);
       return wave;
     };
-    addBatches(changes, canary_, batch, most, wave_of, plan_);
+    cutter_.addWaves(std::move(changes), size, wave_of, plan_);
   }
 
   static std::string titleOf(const std::vector<Change>& changes) {
@@ -402,7 +449,8 @@ class Planner {
 
   ObserveStep observe(std::vector<InstanceId> ids) const {
     const Millis observe = input_.manifest->upgrade.observe;
-    if (!input_.is_known_good) return {std::move(ids), observe};
+    if (!input_.is_known_good && (!input_.is_recovery || input_.only_adds))
+      return {std::move(ids), observe};
     // Without a readiness check, only time shows that the program still starts.
     const bool has_check = !std::holds_alternative<NoProbe>(input_.manifest->health.ready);
     return {std::move(ids), has_check ? Millis(0) : std::min(observe, kUncheckedObserve)};
@@ -472,7 +520,7 @@ class Planner {
 
   const PlanInput& input_;
   const ByPlace groups_;
-  size_t canary_;
+  BatchCutter cutter_;
   std::optional<size_t> canaries_left_ = input_.canary_only;
   std::set<const ObservedInstance*> orphans_;  // once the plan has published what it keeps
   std::set<Placed> placed_;
@@ -536,16 +584,19 @@ Plan planInBatches(const RestartInput& input,
   const Upgrade& upgrade = input.manifest->upgrade;
   const size_t all = input.instances.size();
   const size_t most = input.published_beside == 0 && all > 1 ? all - 1 : all;
-  size_t canary = std::min(most, canaryOf(upgrade, input.total));
-  const size_t batch = std::min(most, static_cast<size_t>(upgrade.batch.of(input.total)));
+  BatchCutter cutter{std::min(most, canaryOf(upgrade, input.total))};
+  if (input.batch.beginsWithOne()) cutter.proves = wasWell(input.before);
+  const size_t batch =
+      std::min(most, input.batch.sizeFor(*input.manifest, static_cast<size_t>(input.total),
+                                         UpgradeOrder::kStopFirst));
   std::vector<ObservedInstance> instances = input.instances;
   std::ranges::stable_sort(instances, {}, [&](const ObservedInstance& one) {
     return one.turnAmong(input.manifest->stateful);
   });
   const auto wave = std::bind_front(wave_of, std::cref(input));
   if (input.batching.broken_first)
-    addBatches(takeBroken(instances, input.before), canary, batch, SIZE_MAX, wave, plan);
-  addBatches(instances, canary, batch, input.batching.most_down, wave, plan);
+    cutter.addWaves(takeBroken(instances, input.before), {batch}, wave, plan);
+  cutter.addWaves(instances, {batch, input.batching.most_down}, wave, plan);
   watchFirstBatch(*input.manifest, input.before, false, plan);
   return plan;
 }

@@ -14,6 +14,7 @@
 #include "model/core/endpoint.h"
 #include "model/core/repository.h"
 #include "model/place/placement.h"
+#include "model/plan/batch_rule.h"
 #include "model/plan/observed.h"
 #include "model/plan/service_state.h"
 
@@ -227,7 +228,7 @@ struct Plan {
   bool watches_answers = false;  // the answers to visitors can end it
   bool guards_members = false;   // the members of its replica set are asked again before each wave
   bool heeds_lapses = false;     // a lapse of an instance that it has renewed can end it
-  bool is_recovery = false;      // it goes on past a bad host; see ops/plan/recovery_budget.h
+  bool resumes = false;          // an interrupted rollout, whose instances must be observed too
   std::optional<ServiceState> before{};  // nullopt: the plan was made without asking the hosts
 
   bool empty() const { return waves.empty() && strays.empty(); }
@@ -276,12 +277,14 @@ struct PlanInput {
   Batching batching{};
   // If set, more instances of an unchanged service start within these bounds, and not in batches.
   std::optional<StartBounds> scale_out{};
-  bool only_adds = false;    // `placement` has only further instances of a spec that is deployed
-  bool is_recovery = false;  // instances that are down go first, and together
+  bool only_adds = false;  // `placement` has only further instances of a spec that is deployed
+  // Instances that are down go first, and together. It is watched after its commit, not before.
+  bool is_recovery = false;
+  BatchRule batch{};
 };
 
 // `upgrade.canary` first of all. Creates (all at once when nothing of the service runs, else batch
-// by batch like the rest), then replacements in batches of `upgrade.batch`, then what is no longer
+// by batch like the rest), then replacements in batches (batch_rule.h), then what is no longer
 // placed anywhere. Where the old one has a port for itself that the new one is to be passed, or
 // runs as another user, whose the instance's data is, it stops first, whatever `upgrade.order`
 // says. A generation that runs beside its instance's current one is a stray of an unfinished
@@ -314,6 +317,7 @@ struct RestartInput {
   int published_beside = 0;
   ServiceState before{};
   Batching batching{};
+  BatchRule batch{};
 };
 
 // By canary and batches as a roll-out, but never all that clients can go to at once; the old

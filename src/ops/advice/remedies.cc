@@ -163,9 +163,12 @@ ServiceFacts factsOf(const Snapshot& snapshot, const Inventory* inventory) {
           .desired = snapshot.desired,
           .inventory = inventory,
           .drained = snapshot.drained,
-          .lacks_host = std::ranges::any_of(
-              snapshot.desired.placement,
-              [&](const auto& one) { return !snapshot.hosts.contains(HostName(one.second)); }),
+          .lacks_host = std::ranges::any_of(snapshot.desired.placement,
+                                            [&](const auto& one) {
+                                              const HostName host(one.second);
+                                              return !snapshot.hosts.contains(host) &&
+                                                     !snapshot.unasked.contains(host);
+                                            }),
           .needs_open_version = needsOpenVersion(snapshot.desired, published)};
 }
 
@@ -246,6 +249,32 @@ Remedies forBadChange(const ServiceFacts& facts) {
 NextStep finishRollbackRemedy(const ServiceFacts& facts) {
   return remedyByApi(facts, Aim::kFinish, "Finish", "rollback",
                      {{"change", changeInEffect(facts.desired).undoes}});
+}
+
+Remedies forFinishedRollback(const ServiceFacts& facts) {
+  const Desired& desired = facts.desired;
+  const ChangeMark last = changeInEffect(desired);
+  const auto left = last.isRollback()
+                        ? std::ranges::find(desired.good, last.replaced, &GoodSpec::spec)
+                        : desired.good.end();
+  Remedies steps;
+  if (left != desired.good.end())
+    steps.push_back(left->version != desired.version
+                        ? remedyByApi(facts, Aim::kRepair, "Go forward again", "rollback",
+                                      {{"version", left->version}})
+                        : remedyByApi(facts, Aim::kRepair, "Go forward again", "rollback",
+                                      {{"change", last.id}}));
+  const auto older = std::ranges::find_if(desired.good, [&](const GoodSpec& one) {
+    return one.version != desired.version &&
+           (left == desired.good.end() || one.version != left->version);
+  });
+  if (older != desired.good.end())
+    steps.push_back(remedyByApi(facts, Aim::kUndo, "Go back further", "rollback",
+                                {{"version", older->version}}));
+  if (steps.size() < 2)
+    steps.push_back(
+        commandStep("See its versions", "history " + facts.application().str(), Aim::kInspect));
+  return steps;
 }
 
 Remedies forOutdatedInstance(const ServiceFacts& facts, int index) {

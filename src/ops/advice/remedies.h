@@ -1,11 +1,12 @@
-// The one source of recovery advice, and its printer. Pure.
+// The advice that commands, problems and alerts share, and its printer. Pure.
 //
 // A *remedy* is what an operator can do about a problem: a purpose and a command (next_step.h). A
 // *refusal* is a reason against a change, found before anything has changed; refusals.h collects
 // them, so that one error lists them all.
 //
-// 1. Code elsewhere states facts, and asks here for the advice. So `deploy`, `status`, alerts and
-//    the dashboard advise the same. tests/check_ops.py keeps commands out of the other texts.
+// 1. The pure modules and the master's problems state facts, and ask here for the advice. So
+//    `deploy`, `status`, alerts and the dashboard advise the same. tests/check_ops.py keeps
+//    commands out of their texts. The errors of other modules name their own next command.
 // 2. Each remedy can be repeated: a second operator who follows it after the first does no harm.
 // 3. The remedy that leads out of an outage comes first.
 //
@@ -45,6 +46,8 @@ Remedies forBlockedEdit(Remedies of_open_change);
 Remedies forBadChange(const ServiceFacts& facts);
 // For a partial rollback. It names the undone change, so repeating it cannot undo the rollback.
 NextStep finishRollbackRemedy(const ServiceFacts& facts);
+// After a rollback: the way back to what it has left, and the way to an older version.
+Remedies forFinishedRollback(const ServiceFacts& facts);
 Remedies forOutdatedInstance(const ServiceFacts& facts, int index);
 // After a rollback has failed, advises the next older good version, if there is one.
 Remedies forBadRollbackTarget(const ServiceFacts& facts, const Version& target);

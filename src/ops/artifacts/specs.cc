@@ -74,9 +74,12 @@ Result<void> pushSpec(Operation& operation, const ServiceName& service, const st
   if (errors.empty()) return {};
   const bool lacks_room = std::ranges::all_of(
       errors, [](const auto& one) { return one.second.code == Code::kNoSpace; });
-  return fail(codeOf(countAsAway(errors)),
-              "nothing was started or stopped: could not store the spec of {} on {}{}",
-              service, hostErrorsText(errors), lacks_room ? kAdviceOnFullHost : "");
+  return fail(
+      Error{codeOf(countAsAway(errors)),
+            fmt::format("nothing was started or stopped: could not store the spec of {} on {}{}",
+                        service, hostErrorsText(errors),
+                        lacks_room ? "\nmake room there, then repeat the command" : ""),
+            lacks_room ? Cause::kNeedsRoom : Cause::kUnspecified});
 }
 
 std::vector<HostName> hostsToAsk(const Inventory& inventory, const Desired& desired) {

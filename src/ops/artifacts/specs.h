@@ -14,7 +14,6 @@
 namespace cctl::ops {
 
 // The last line of pushSpec's error if only full disks caused it.
-constexpr char kAdviceOnFullHost[] = "\nmake room there, then repeat the command";
 
 // To all of these hosts at once; the error names each that did not take it.
 [[nodiscard]] Result<void> pushSpec(Operation& operation, const ServiceName& service,

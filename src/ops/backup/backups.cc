@@ -231,7 +231,7 @@ std::vector<InstanceFailure> makeFirstBackups(Operation& operation, const Planne
                           : "runs, but its backup failed: " + failure.problem;
     // In an emergency, a failed backup only warns, and does not change the exit code. `status`
     // still reports it.
-    if (intent.isMove() || intent.is_rollback || intent.without_data)
+    if (intent.isMove() || intent.isRollback() || intent.without_data)
       operation.events.warning(id.text(), failure.problem);
     else
       open.push_back(std::move(failure));

@@ -72,30 +72,35 @@ Result<void> pushRelease(GroupRun& run, const WantedService& wanted, const Seen&
   staging.verified = again;
   CCTL_CHECK(stageRelease(operation, staging, targets));
   if (!again && !wanted.isMove() && !intent.instances.empty())
-    stageOnStandbys(operation, {*wanted.release, wanted.manifest(), spec}, targets,
-                    intent.limits.skipped);
+    stageOnStandbys(operation, {*wanted.release, wanted.manifest(), spec}, targets, intent.skipped);
   return {};
 }
 
-// A host that is lost meanwhile is skipped if the limits allow that, which changes the placement.
+// A host that is lost meanwhile is skipped if the policy allows that, which changes the placement.
 // One that answers and fails may be left out.
 Result<Seen> pushReleases(GroupRun& run, Seen seen) {
   for (WantedService& wanted : run.wanted.services) {
     const Intent& intent = intentOf(seen, wanted);
     const std::vector<HostConnection*> hosts = connectedOf(run.operation.fleet, intent.hosts);
-    const SeenPlacement& placement = *seen.services.at(wanted.service).placement;
     const Result<void> pushed = pushRelease(run, wanted, seen);
     if (pushed) continue;
-    const bool may_skip = wanted.options.skip_unreachable || intent.limits.most_unreachable > 0;
+    const bool may_skip = wanted.options.skip_unreachable || intent.mostUnreachable() > 0;
     if (!may_skip || !run.operation.fleet.noteLost(hosts)) {
-      CCTL_TRY(HostErrors unfit, findUnfitHosts(run.operation, wanted, placement, pushed.error()));
-      if (unfit.empty()) continue;
-      wanted.unfit.merge(unfit);
+      CCTL_TRY(const bool has_unfit, skipUnfitHosts(run.operation, wanted, seen, pushed.error()));
+      if (!has_unfit) continue;
     }
     CCTL_TRY(Seen again, observeAndCheck(run, run.operation, Depth::kPlacement));
     return pushReleases(run, std::move(again));
   }
   return seen;
+}
+
+// Whether the group is a recovery. An error is the refusal by one of its guards.
+Result<bool> isAcceptedRecovery(const GroupRun& run) {
+  CCTL_TRY(const Seen seen, observeAndCheck(run, run.operation, Depth::kPreview));
+  return std::ranges::any_of(seen.services, [](const auto& one) {
+    return one.second.plan && one.second.plan->planned.intent.is_recovery;
+  });
 }
 
 // Uploads take no lock, and what is refused here leaves nothing in the history.
@@ -121,6 +126,7 @@ Result<ChangeRequest> prepareBeforeLock(GroupRun& run) {
   ChangeRequest request{first.action, {}, first.options.lock_wait, first.version.str()};
   request.takes_over = first.options.takes_over;
   request.is_of_apply = first.is_of_apply;
+  if (!first.isMove()) request.may_displace = [&run] { return isAcceptedRecovery(run); };
   std::set<HostName> hosts;
   for (const WantedService& one : run.wanted.services) {
     const Intent& intent = intentOf(placed, one);
@@ -186,7 +192,7 @@ Result<Seen> observeUnderLock(GroupRun& run, Change& change) {
   };
   const auto store_specs = [&] {
     for (const WantedService& one : run.wanted.services)
-      if (const Intent& intent = intentOf(placed, one); one.from_checkout || one.is_known_good)
+      if (const Intent& intent = intentOf(placed, one); one.from_checkout || one.isRollback())
         storeSpareSpec(run.operation, *one.inventory, one.manifest(), intent.setting.spec(),
                        hostsOf(intent.reachable()));
   };
@@ -417,6 +423,8 @@ Result<void> changeUnderLock(GroupRun& run, Change& change) {
   CCTL_TRY(const Seen seen, observeUnderLock(run, change));
   const auto completed = [&](const Error& error) { return withStorageFindings(run, seen, error); };
   CCTL_TRY(std::vector<Planned> plans, decideUnderLock(run, seen).map_error(completed));
+  if (std::ranges::any_of(plans, [](const Planned& one) { return one.intent.is_recovery; }))
+    change.giveUpOnHungHosts();
   CCTL_TRY(const DataChange data, lockGuestsOfPlans(run, plans));
   const std::vector<WantedService>& services = run.wanted.services;
   const ChangeMark mark =

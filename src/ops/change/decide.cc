@@ -89,7 +89,7 @@ void addPlan(const WantedService& wanted, const SeenPlan& seen, const IngressRec
              ServicePlan& plan) {
   const Planned& planned = seen.planned;
   plan.endpoints_revision = planned.snapshot.endpoints_revision;
-  plan.skipped = planned.intent.limits.skipped;
+  plan.skipped = planned.intent.skipped;
   if (plan.keepsCanary()) {
     plan.planned.manifest = &wanted.manifest();
     plan.is_blocked = differsBesideCanary(wanted, seen);

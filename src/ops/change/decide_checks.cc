@@ -270,7 +270,7 @@ void routesAreFree(Check& c) {
       c.refuse(Code::kBadInput,
                fmt::format("{}: nothing was changed: {} is a route of the deployed service {}",
                            c.wanted.service, route.address(), owner->service),
-               c.wanted.is_known_good ? withTodaysManifest(c)
+               c.wanted.isRollback() ? withTodaysManifest(c)
                : !c.command.spared.empty()
                    ? commandStep("frees it", "retire " + owner->service)
                    : commandStep("changes all services, and moves it", apply));
@@ -425,7 +425,7 @@ constexpr CheckRow kChecks[] = {
     {Known::kPlan,       Applies::kToSpec,  Severity::kWarning,  majorityRuns},
     {Known::kPlan,       Applies::kToSpec,  Severity::kRefusal,  [](Check& c) { c.require(checkMembersAllow(c.planned())); }},
     {Known::kPlan,       Applies::kToSpec,  Severity::kRefusal,  [](Check& c) { c.require(checkRemovalsSpare(c.planned())); }},
-    {Known::kPlan,       Applies::kToSpec,  Severity::kRefusal,  [](Check& c) { c.require(checkMayLeaveOut(c.planned())); }},
+    {Known::kPlan,       Applies::kToSpec,  Severity::kRefusal,  [](Check& c) { c.require(checkUnfitHosts(c.planned())); }},
     {Known::kPlan,       Applies::kToSpec,  Severity::kRefusal,  linksFitPrimary},
 };
 // clang-format on

@@ -82,7 +82,7 @@ Result<Seen> observePlacements(Operation& operation, const Wanted& wanted) {
 Result<SeenPlan> observeRemoval(Operation& operation, const Wanted& all,
                                 const WantedService& wanted) {
   CCTL_TRY(Intent intent, removalOf(operation, wanted.service, wanted.options));
-  intent.limits = {intent.limits.skipped, intent.limits.skipped.size()};
+  intent.kind = PlanKind::kRemoval;
   CCTL_TRY(Planned planned, planIntent(operation, std::move(intent)));
   CCTL_CHECK(warnOfUndoing(operation, wanted.service, {}, all.settings));
   return SeenPlan{std::move(planned)};
@@ -149,10 +149,10 @@ Result<void> observeFiles(Operation& operation, const Wanted& all, const WantedS
   if (seen.planned.snapshot.desired.version.empty()) {
     CCTL_TRY(seen.possible_former_names, findFormerNames(operation, survey, wanted.manifest()));
   }
-  if (!wanted.is_known_good) seen.leaving_files = findLeavingFiles(survey, seen.planned);
+  if (!wanted.isRollback()) seen.leaving_files = findLeavingFiles(survey, seen.planned);
   if (wanted.from_checkout)
     seen.storage_edits = observeStorageEdits(operation, survey, wanted, seen.planned);
-  if (wanted.from_checkout || wanted.only_adds)
+  if (wanted.from_checkout || wanted.isAddition())
     seen.split_files = findSplitFiles(survey, seen.planned);
   CCTL_TRY(seen.sharing, observeSharing(operation, survey, wanted, seen.planned, all.scope));
   seen.uninspected = survey.failures();
@@ -308,8 +308,8 @@ SeenReadiness observeReadiness(Operation& operation, const WantedService& wanted
   SeenReadiness readiness{checkReleaseDigest(operation.registers, wanted.service, wanted.version,
                                              wanted.release_digest),
                           checkTargetsFit(operation, wanted, *seen.placement, targets)};
-  // The rollout skips a host that was lost just now, if its limits allow that.
-  if (!readiness.hosts_fit && seen.placement->intent.limits.most_unreachable > 0 &&
+  // The rollout skips a host that was lost just now, if its policy allows that.
+  if (!readiness.hosts_fit && seen.placement->intent.mostUnreachable() > 0 &&
       operation.fleet.noteLost(targets))
     readiness.hosts_fit = {};
   return readiness;

@@ -114,7 +114,7 @@ Result<SettingsMark> settingsMarkOf(Operation& operation, const WantedService& w
   CCTL_TRY(const std::string sending,
            sendingMark(operation, wanted.inventory->applicationOf(wanted.service)));
   return markAfterRollout(*wanted.inventory, wanted.manifest(), wanted.version, desired, sending,
-                          wanted.is_known_good);
+                          wanted.isRollback());
 }
 
 // The desired state as it will be once interrupted moves are recorded.
@@ -164,12 +164,13 @@ Result<void> addRestore(Operation& operation, const WantedService& wanted, const
 
 // Adds what follows from instances that change their host: a stopped one runs again if a move names
 // it, or if it leaves the host whose drain had stopped it. `--without-data` abandons unreachable
-// hosts.
-Result<void> addMoves(Operation& operation, const WantedService& wanted, const Desired& desired,
-                      const std::vector<Move>& moves, Intent& intent) {
+// hosts, whose number it returns.
+Result<size_t> addMoves(Operation& operation, const WantedService& wanted, const Desired& desired,
+                        const std::vector<Move>& moves, Intent& intent) {
   for (const auto& [index, host] : wanted.moves)
-    if (!wanted.only_adds) intent.released.insert(index);
+    if (!wanted.isAddition()) intent.released.insert(index);
   std::set<HostName> lost;
+  size_t unreachable = 0;
   const bool gives_up = wanted.options.without_data || wanted.restore;
   for (const Move& move : moves) {
     if (isStopped(desired, move.id.index)) {
@@ -182,7 +183,7 @@ Result<void> addMoves(Operation& operation, const WantedService& wanted, const D
     } else if (const auto host = operation.fleet.await(move.from); !host) {
       if (host.error().code == Code::kCancelled) return fail(host.error());
       if (!lost.insert(move.from).second) continue;
-      if (!wanted.options.skip_unreachable) ++intent.limits.most_unreachable;
+      ++unreachable;
       // It may have taken new writes while the command waited for the lock.
       if (gives_up && operation.registers.leaseOn(move.id.service) != nullptr &&
           operation.fleet.connectAgain(move.from, operation.cancel, Need::kPlaced))
@@ -195,7 +196,8 @@ Result<void> addMoves(Operation& operation, const WantedService& wanted, const D
                          {intent.stateful, wanted.manifest().isJob(), gives_up,
                           wanted.manifest().backup && !wanted.manifest().isReplicaSet()},
                          lost));
-  return wanted.restore ? addRestore(operation, wanted, desired, intent) : Result<void>();
+  if (wanted.restore) CCTL_CHECK(addRestore(operation, wanted, desired, intent));
+  return unreachable;
 }
 
 // A service that an operator has stopped gets no running instance by growing. One that only the
@@ -220,18 +222,18 @@ Result<void> addStops(Operation& operation, const WantedService& wanted, const D
 
 // Orphans on other hosts are removed too. Nothing belongs there, so none has to be reachable.
 Result<void> addHosts(Operation& operation, const WantedService& wanted, const Desired& desired,
-                      const Placement& before, Intent& intent) {
+                      const Placement& before, size_t abandoned, Intent& intent) {
   const Inventory& inventory = operation.inventory();
   Placement concerned = intent.instances;
   for (const Placed& one : before)
     if ((!wanted.isMove() || wanted.moves.contains(one.instance.index)) &&
         inventory.findHost(one.host) != nullptr)
       concerned.push_back(one);
-  CCTL_TRY(ConcernedHosts usable,
-           awaitConcerned(operation, hostsOf(concerned), intent.limits.most_unreachable));
+  const size_t may_miss =
+      wanted.options.skip_unreachable ? kAnyNumber : intent.policy().most_unreachable + abandoned;
+  CCTL_TRY(ConcernedHosts usable, awaitConcerned(operation, hostsOf(concerned), may_miss));
   intent.hosts = namesOf(usable.connected);
-  intent.limits.skipped = std::move(usable.skipped);
-  if (wanted.isMove()) intent.limits.most_unreachable = intent.limits.skipped.size();
+  intent.skipped = std::move(usable.skipped);
   for (const auto& [id, host] : intent.instances)
     if (wanted.isMove() && intent.skips(host))
       return fail(Code::kUnreachable, "nothing was moved: {} cannot go to {}, which is unreachable",
@@ -250,25 +252,13 @@ std::optional<StartBounds> findScaleOut(Operation& operation, const WantedServic
   const Placement added = instancesNotIn(intent.reachable(), placement.before);
   if (placement.before.empty() || added.size() < 2 || wanted.stateful || manifest.stateful ||
       !movesBetween(placement.before, placement.after).empty() ||
-      (!wanted.only_adds && (setsKey(manifest, "upgrade.batch") || manifest.upgrade.canary)) ||
+      (!wanted.isAddition() &&
+       (intent.batch || setsKey(manifest, "upgrade.batch") || manifest.upgrade.canary)) ||
       usesPeers(manifest, wanted.inventory->templates))
     return std::nullopt;
   std::map<HostName, size_t> starts;
   for (const Placed& one : added) ++starts[one.host];
   return findStartBounds(operation, starts, wanted.options.parallel);
-}
-
-// A move has no budgets: it is done or not.
-Limits limitsOf(const WantedService& wanted, const Desired& desired) {
-  const auto budget =
-      static_cast<size_t>(wanted.isMove() ? 0 : wanted.manifest().upgrade.max_unreachable);
-  return {.most_unreachable = std::max(wanted.options.mayMiss(), budget),
-          .tolerates_stale_views = wanted.options.skip_unreachable,
-          .budgeted = !wanted.isMove(),
-          .roll_back = wanted.options.roll_back,
-          .resumes = !wanted.isMove() && !wanted.is_known_good &&
-                     desired.rolling_to == wanted.version.str(),
-          .is_rollback = wanted.is_known_good};
 }
 
 }  // namespace
@@ -293,24 +283,28 @@ Result<SeenPlacement> observeIntent(Operation& operation, const WantedService& w
                 .setting = {wanted.inventory.get(), &wanted.manifest(), wanted.version,
                             wanted.release_digest, nullptr, wanted.inventory},
                 .instances = placement.after,
-                .limits = limitsOf(wanted, desired),
+                .kind = wanted.isMove() && !wanted.isAddition() ? PlanKind::kMove : wanted.kind,
                 .without_data = wanted.options.without_data,
+                .waivers = {.skip_unreachable = wanted.options.skip_unreachable,
+                            .no_rollback = !wanted.options.roll_back},
+                .batch = wanted.options.batch,
                 .force = wanted.options.force,
-                .is_rollback = wanted.is_known_good,
+                .resumes = !wanted.isMove() && !wanted.isRollback() &&
+                           desired.rolling_to == wanted.version.str(),
                 .stateful = wanted.stateful,
-                .only_adds = wanted.only_adds,
-                .scale = wanted.only_adds ? wanted.scale : scaleFor(desired, wanted.manifest())};
+                .scale = wanted.isAddition() ? wanted.scale : scaleFor(desired, wanted.manifest())};
   intent.unfit = wanted.unfit;
-  intent.skips_unfit = wanted.options.skip_unreachable && !wanted.isMove();
+  intent.joins_recovery = wanted.joins_recovery;
   if (wanted.options.canary_only) {
     const Batch canary = wanted.manifest().upgrade.canary.value_or(Batch());
     intent.canary_only =
         wanted.has_canary ? canary.of(static_cast<int>(placement.after.size())) : 0;
   }
-  CCTL_CHECK(addMoves(operation, wanted, desired, movesBetween(placement.before, placement.after),
-                      intent));
+  CCTL_TRY(const size_t abandoned,
+           addMoves(operation, wanted, desired, movesBetween(placement.before, placement.after),
+                    intent));
   CCTL_CHECK(addStops(operation, wanted, desired, intent));
-  CCTL_CHECK(addHosts(operation, wanted, desired, placement.before, intent));
+  CCTL_CHECK(addHosts(operation, wanted, desired, placement.before, abandoned, intent));
   intent.scale_out = findScaleOut(operation, wanted, placement, intent);
   CCTL_TRY(intent.settings, settingsMarkOf(operation, wanted, desired));
   CCTL_CHECK(addContext(operation, wanted, desired, intent));
@@ -330,7 +324,7 @@ Result<Intent> removalOf(Operation& operation, const ServiceName& service,
   CCTL_TRY(const ConcernedHosts usable, awaitConcerned(operation, hosts, options.mayMiss()));
   Intent intent{Action::kRemove, plainSetting(operation, service)};
   intent.hosts = namesOf(usable.connected);
-  intent.limits.skipped = usable.skipped;
+  intent.skipped = usable.skipped;
   return intent;
 }
 

@@ -1,4 +1,4 @@
-// Turns a wanted rollout into an intent: its instances, hosts, limits and values.
+// Turns a wanted rollout into an intent: its instances, hosts, failure policy and values.
 #pragma once
 
 #include "ops/change/seen.h"

@@ -36,10 +36,11 @@ void DeployOutcome::takeResult(const Planned& of, const PlanOutcome& done) {
   change = of.intent.change.id;
   error = done.error;
   failures = done.failures;
-  const Limits& limits = of.intent.limits;
-  if (of.plan.is_recovery && done.lost.size() + limits.skipped.size() > limits.most_unreachable)
+  if (of.intent.is_recovery &&
+      done.lost.size() + of.intent.skipped.size() > of.intent.mostUnreachable())
     for (InstanceFailure& one : failures) one.exceeds_budget = true;
   unrecorded = done.unrecorded;
+  ended_in_watch = done.ended_in_watch;
   ended_runs = done.results.ended_runs;
   shares = done.results.shares;
   interrupted_as_before = done.ended_as_before && unfinished.empty();
@@ -105,6 +106,7 @@ DeployOutcome combineOutcomes(const DeployOutcomes& outcomes) {
     if (!is_worse) continue;
     all.error = one.error;
     all.unrecorded = one.unrecorded;
+    all.ended_in_watch = one.ended_in_watch;
     all.interrupted_as_before = one.interrupted_as_before;
   }
   return all;

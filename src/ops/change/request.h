@@ -11,13 +11,14 @@ namespace cctl::ops {
 struct ChangeOptions {
   Millis lock_wait{0};
   bool skip_unreachable = false;
-  bool dry_run = false;       // ends after the plan: installs, pushes and locks nothing
-  bool without_data = false;  // a stateful instance may leave a host that is unreachable
-  std::string evidence{};     // the directory for the evidence of a failure; empty: none is kept
-  bool accept_links = false;  // move a data directory even if symbolic links lead out of it
-  bool is_step = false;       // it is a part of a larger command, which runs `finish` itself
-  bool only_if_lost = false;  // a restore leaves an instance alone that has its data
-  size_t parallel = 0;        // services at once; 0: the command's default
+  bool dry_run = false;          // ends after the plan: installs, pushes and locks nothing
+  bool without_data = false;     // a stateful instance may leave a host that is unreachable
+  std::string evidence{};        // the directory for the evidence of a failure; empty: none is kept
+  bool accept_links = false;     // move a data directory even if symbolic links lead out of it
+  bool is_step = false;          // it is a part of a larger command, which runs `finish` itself
+  bool only_if_lost = false;     // a restore leaves an instance alone that has its data
+  size_t parallel = 0;           // services at once; 0: the command's default
+  std::optional<Batch> batch{};  // takes the place of `upgrade.batch`
 
   size_t mayMiss() const { return skip_unreachable ? kAnyNumber : 0; }  // hosts
 };

@@ -68,7 +68,7 @@ Result<void> resolveDeployedRelease(Operation& operation, WantedService& wanted)
   const bool dry_run = wanted.options.dry_run;
   auto found = bringRelease(operation, wanted.sibling.empty() ? wanted.service : wanted.sibling,
                             wanted.version, dry_run, FetchFiles::kWhenNeeded,
-                            wanted.is_known_good ? AlteredCopy::kUseHosts : AlteredCopy::kRefuse);
+                            wanted.isRollback() ? AlteredCopy::kUseHosts : AlteredCopy::kRefuse);
   // The hosts of the application's other processes may have the release, or its signatures.
   if (!found && (found.error().code == Code::kNotFound || found.error().code == Code::kRefused))
     found = resolveRelease(operation, wanted.service, wanted.version, {}, dry_run,

@@ -56,8 +56,9 @@ enum class Goal {
 struct WantedService {
   ServiceName service{};
   Goal goal = Goal::kRollOut;
-  std::string action{};      // for the history
-  bool is_of_apply = false;  // the history calls it a deploy if it names a version
+  PlanKind kind = PlanKind::kDeploy;  // with `moves`, this stands for kMove
+  std::string action{};               // for the history
+  bool is_of_apply = false;           // the history calls it a deploy if it names a version
   RolloutOptions options{};
 
   // The spec. Hosts and other services are those of the operation's inventory.
@@ -66,7 +67,6 @@ struct WantedService {
   bool stateful = false;         // also if only today's manifest says so
   bool from_checkout = false;    // today's manifest, with the secrets of their sources
   bool names_version = false;    // the operator has asked for this version, so its hooks are due
-  bool is_known_good = false;    // a spec that has run before
   bool keeps_variables = false;  // as they are deployed
   bool yields_to_colleagues = false;  // it must not undo a change that somebody else has made
   bool may_restore_secrets = false;   // the operator has named the service to go back
@@ -89,14 +89,14 @@ struct WantedService {
 
   // The placement. With `moves`, only those instances change, and only their host.
   std::map<int, HostName> moves{};
-  bool only_adds = false;                  // `moves` has further instances
-  std::optional<Scale> scale{};            // with `only_adds`: what they make the count
+  std::optional<Scale> scale{};            // of an addition: what it makes the count
   bool starts_if_stopped = false;          // if all of its instances are
   std::optional<RestoreSource> restore{};  // the data of its only instance, or of that of `moves`
   Placement approved{};                    // new instances go there if the rules allow it
   bool has_canary = true;                  // with `canary_only`; false: no instance changes
   bool requires_dependencies = false;      // otherwise one that is not deployed only causes advice
   HostErrors unfit{};                      // could not take the release; see plan/unfit_hosts.h
+  bool joins_recovery = false;             // see Intent
 
   std::string retired{};  // for Goal::kNone: that it was, and what brings it back
   // Pure. Whether a plan stays within what the operator has seen.
@@ -105,6 +105,8 @@ struct WantedService {
   const Manifest& manifest() const { return inventory->services.at(service); }
   bool hasSpec() const { return goal == Goal::kRollOut || goal == Goal::kKeepCanary; }
   bool isMove() const { return !moves.empty(); }
+  bool isRollback() const { return kind == PlanKind::kRollback; }
+  bool isAddition() const { return kind == PlanKind::kAddition; }
   bool hasHooks() const {
     return names_version && (manifest().hooks.pre_deploy || manifest().hooks.post_deploy);
   }

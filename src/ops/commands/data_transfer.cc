@@ -111,7 +111,7 @@ Result<void> whilePaused(Operation& operation, Lease& lease, const Placed& where
                          const std::function<Result<void>()>& work, DataOutcome& outcome) {
   CCTL_TRY(const Planned planned, planPauseOf(operation, where));
   outcome.stops = !planned.plan.empty();
-  const Execution run(operation, lease, planned.intent.setting, planned.intent.limits);
+  const Execution run(operation, lease, planned.intent);
   Progress progress = execute(run, planned.plan);
   Result<void> done = progress.error   ? fail(*progress.error)
                       : progress.spent ? fail(*progress.spent)

@@ -88,9 +88,10 @@ Result<Intents> selectInstances(Operation& operation, const LifecycleRequest& re
     Intent& intent = intents.emplace_back(
         Intent{request.action, plainSetting(operation, service), chosen.placed});
     intent.signal = request.signal;
+    intent.batch = request.batch;
     intent.without_data = request.without_data;
     if (request.action == Action::kRestart || request.action == Action::kReload ||
-        request.action == Action::kDrain)
+        request.action == Action::kDrain || request.action == Action::kStop)
       intent.other_hosts = hostsOf(placementOf(service, desired));
   }
   if (!outcome.selected.empty() || !outcome.held.empty()) return intents;
@@ -122,12 +123,9 @@ Result<Intents> findIntents(Operation& operation, const LifecycleRequest& reques
   CCTL_TRY(const ConcernedHosts usable, awaitConcerned(operation, hosts, request.mayMiss()));
   outcome.skipped = usable.skipped;
   for (Intent& intent : intents) {
-    const auto budget = static_cast<size_t>(intent.manifest().upgrade.max_unreachable);
-    if (request.action == Action::kRestart)
-      intent.limits = {.most_unreachable = std::max(request.mayMiss(), budget),
-                       .tolerates_stale_views = request.skip_unreachable,
-                       .roll_back = false};
-    intent.limits.skipped = usable.skipped;
+    if (request.action == Action::kRestart) intent.kind = PlanKind::kRestart;
+    intent.waivers.skip_unreachable = request.skip_unreachable;
+    intent.skipped = usable.skipped;
     if (request.action == Action::kRestart) intent.hosts = hostsOf(intent.reachable());
     if (request.action == Action::kStart) intent.other_hosts = hostsOf(intent.reachable());
   }
@@ -180,8 +178,8 @@ Result<void> actInOrder(Operation& operation, const LifecycleRequest& request, C
 
 Task taskOfRestart(const Intent& intent) {
   const Placement instances = intent.reachable();
-  const auto batch =
-      static_cast<size_t>(intent.manifest().upgrade.batch.of(static_cast<int>(instances.size())));
+  const size_t batch =
+      batchRuleOf(intent).sizeFor(intent.manifest(), instances.size(), UpgradeOrder::kStopFirst);
   Task task{.services = {intent.service()}};
   for (const Placed& one : instances)
     task.starts[one.host] = std::min(task.starts[one.host] + 1, batch);

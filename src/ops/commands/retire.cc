@@ -80,7 +80,8 @@ Result<RetireView> examineRetire(Operation& operation, const ServiceName& servic
       std::move(clients),
       findBusyRoutes(operation, service),
       findPastClients(operation, service, operation.runtime().wall() - std::chrono::days(30)),
-      std::move(borrowing), guestsOf(all, service)};
+      std::move(borrowing),
+      guestsOf(all, service)};
 }
 
 Result<RetireOutcome> retire(Operation& operation, const RetireRequest& request) {
@@ -91,7 +92,7 @@ Result<RetireOutcome> retire(Operation& operation, const RetireRequest& request)
   intent.hosts.clear();
   intent.other_hosts = allHosts(operation.inventory());
   RetireOutcome outcome;
-  outcome.skipped = intent.limits.skipped;
+  outcome.skipped = intent.skipped;
   if (request.dry_run) {
     CCTL_CHECK(checkUnlocked(operation, {request.service}, request.lock_wait));
     CCTL_TRY(const Planned planned, planIntent(operation, intent));

@@ -148,22 +148,25 @@ void readOpenChange(Earlier& earlier, bool is_named) {
 // has failed since.
 bool isAnyCrashing(Operation& operation, const ServiceName& process) {
   const Inventory& inventory = operation.inventory();
-  return std::ranges::any_of(inventory.processesOf(inventory.applicationOf(process)), [&](const ServiceName& one) {
-    const Result<Snapshot> snapshot = observeService(operation, one);
-    if (!snapshot) return false;
-    const std::vector<HostName> hosts = hostsOf(placementOf(one, snapshot->desired));
-    return stateOf(*snapshot, {hosts.begin(), hosts.end()}).has_crashed;
-  });
+  return std::ranges::any_of(
+      inventory.processesOf(inventory.applicationOf(process)), [&](const ServiceName& one) {
+        const Result<Snapshot> snapshot = observeService(operation, one);
+        if (!snapshot) return false;
+        const std::vector<HostName> hosts = hostsOf(placementOf(one, snapshot->desired));
+        return stateOf(*snapshot, {hosts.begin(), hosts.end()}).has_crashed;
+      });
 }
 
 Result<void> findEarlier(Operation& operation, bool has_version, bool is_named,
                          const std::optional<RunningRollout>& interrupted, Earlier& found) {
   const Desired& desired = found.desired;
   const OpenChange open = openChangeOf(desired);
-  if (!has_version && !is_named && open.kind == OpenKind::kNone && !desired.good.empty()) {
+  if (!has_version && !is_named && open.kind == OpenKind::kNone && !desired.good.empty() &&
+      !isUnprovenFix(desired)) {
     if (!interrupted) {
       CCTL_TRY(found.failed, triedInVain(operation, desired, found.service));
-      if (!found.failed.empty() && desired.good.size() > 1 && isAnyCrashing(operation, found.service))
+      if (!found.failed.empty() && desired.good.size() > 1 &&
+          isAnyCrashing(operation, found.service))
         found.failed.clear();
     } else if (!interrupted->hasTakenEffect(found.service, desired)) {
       found.failed = interrupted->holders.begin()->second.to;
@@ -289,22 +292,28 @@ void warnOfSkippedChange(Operation& operation, const Earlier& earlier, const Ver
                         desired.version, target));
 }
 
-// A second rollback undoes the first, unless the spec that the first has left was never good.
-void warnOfEarlierRollback(Operation& operation, const ServiceName& service,
-                           const Desired& newest) {
-  const std::optional<ChangeMark>& last = newest.changes.last;
-  const std::optional<ChangeMark>& begun = newest.changes.begun;
-  const std::optional<ChangeMark>& mark = begun && begun->isRollback() ? begun : last;
-  if (!mark || !mark->isRollback() || isOpen(newest)) return;
-  const bool returns = last && last->isRollback() &&
-                       std::ranges::count(newest.good, last->replaced, &GoodSpec::spec) > 0;
-  if (returns)
-    operation.events.warning(
-        service.str(),
-        "this returns to the spec that was left in the rollback" + authorText(*last));
-  else if (mark->spec == newest.spec_digest)
-    operation.events.warning(service.str(),
-                             "this goes further back than the rollback" + authorText(*mark));
+// Two people who answer one page must not undo each other's rollback.
+Result<void> checkNotRolledBackYet(const Operation& operation, const ServiceName& name,
+                                   const std::vector<Earlier>& processes, const Desired& newest) {
+  const std::optional<ChangeMark> mark = finishedRollbackOf(newest);
+  if (!mark || std::ranges::any_of(processes, &Earlier::is_unfinished)) return {};
+  const Remedies ways = forFinishedRollback({.service = processes.front().service,
+                                             .desired = newest,
+                                             .inventory = &operation.inventory()});
+  return fail(Code::kRefused, "{}: nothing was changed: {}", name,
+              withRemedies(fmt::format("it was already rolled back to {}{}", newest.version,
+                                       authorText(*mark)),
+                           ways));
+}
+
+// After a wait for the lock, a plain rollback could mean another change.
+Error withAdviceOnLock(Error error, const ServiceName& name, const std::string& change) {
+  if (error.code == Code::kLocked && !change.empty())
+    error.message += fmt::format(
+        "; 'clusterctl rollback {} --change {}' is safe to repeat, because it undoes only that "
+        "change",
+        name, change);
+  return error;
 }
 
 std::string whyNoSpareSpec(const Inventory& inventory, const ServiceName& service) {
@@ -336,8 +345,9 @@ Result<void> checkRoutesStayOpen(const DeployRequest& request, const Earlier& ea
   return {};
 }
 
-Result<WantedService> resolveProcess(Operation& operation, Operation& seen, const DeployRequest& request,
-                                     const Earlier& earlier, const GoodSpec& good, RollbackOutcome& outcome) {
+Result<WantedService> resolveProcess(Operation& operation, Operation& seen,
+                                     const DeployRequest& request, const Earlier& earlier,
+                                     const GoodSpec& good, RollbackOutcome& outcome) {
   auto fetched = findSpec(operation, earlier.service, good, earlier.hosts);
   if (!fetched && fetched.error().code == Code::kNotFound)
     fetched.error().message +=
@@ -359,7 +369,7 @@ Result<WantedService> resolveProcess(Operation& operation, Operation& seen, cons
   WantedService wanted =
       wantedFromInventory(operation, earlier.service, ChangeRecord::kGoesBack, request);
   wanted.version = spec.version;
-  wanted.is_known_good = true;
+  wanted.kind = PlanKind::kRollback;
   wanted.stateful |= spec.manifest.stateful;
   keepKnownHosts(operation, spec.manifest);
   wanted.inventory =
@@ -474,7 +484,8 @@ Result<void> returnToTargets(Operation& operation, Operation& seen, Operation& r
     const Desired& desired = processes[i].desired;
     outcome.leaves_process |= !targets[i] && desired.placement.size() > desired.held.size();
     if (!targets[i]) continue;
-    CCTL_TRY(WantedService one, resolveProcess(operation, seen, request, processes[i], *targets[i], outcome));
+    CCTL_TRY(WantedService one,
+             resolveProcess(operation, seen, request, processes[i], *targets[i], outcome));
     CCTL_CHECK(resolveDeployedRelease(releases, one));
     const std::string digest = specDigest(*one.inventory, one.manifest(), one.version);
     // While this waited for the lock, say, another version may have come to a good end.
@@ -548,13 +559,15 @@ Result<RollbackOutcome> rollBackChange(Operation& operation, const DeployRequest
               {find_earlier, [&] { releases = CommandSnapshot::read(operation, digests); }});
   CCTL_CHECK(found);
   if (!releases) return fail(releases.error());
+  const bool is_plain = !version && change.empty();
+  if (is_plain) CCTL_CHECK(checkNotRolledBackYet(operation, request.service, processes, newest));
   if (!version && (openChangeOf(newest).changesSpec() ||
-                   std::ranges::none_of(processes, &Earlier::is_unfinished))) {
+                   std::ranges::none_of(processes, &Earlier::is_unfinished)))
     outcome.change = changeToUndo(newest);
-    warnOfEarlierRollback(operation, request.service, newest);
-  }
-  CCTL_CHECK(returnToTargets(operation, seen, (*releases)->operation(), request, processes, version,
-                             change, outcome));
+  const Result<void> done = returnToTargets(operation, seen, (*releases)->operation(), request,
+                                            processes, version, change, outcome);
+  if (!done)
+    return fail(withAdviceOnLock(done.error(), request.service, is_plain ? outcome.change : ""));
   return outcome;
 }
 

@@ -21,7 +21,8 @@ struct RollbackOutcome {
 // As deploy(), of the spec that was recorded, rendered against today's endpoints; `place` and
 // `upgrade` are those of what is deployed now. What the local store lacks is fetched from a host.
 // `request.version` is not looked at. The processes of an application return together.
-// With `change`, it undoes only that one, and is kRefused after a newer one.
+// With `change`, it undoes only that one, and is kRefused after a newer one. With neither
+// `change` nor `version`, it is kRefused after a finished rollback.
 [[nodiscard]] Result<RollbackOutcome> rollback(Operation& operation, const DeployRequest& request,
                                                const std::optional<Version>& version,
                                                const std::string& change = "");

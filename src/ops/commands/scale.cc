@@ -133,7 +133,7 @@ Result<ScaleOutcome> grow(Operation& operation, const ScaleRequest& request,
   additions.target = deployedTarget(resizing.desired);
   for (const auto& [id, host] : outcome.added) additions.moves.push_back({id, host, host});
   CCTL_TRY(WantedService wanted, resolveMoves(operation, {request, kScaleAction}, additions));
-  wanted.only_adds = true;
+  wanted.kind = PlanKind::kAddition;
   wanted.scale = resizing.scale;
   wanted.approve = [&](const Planned& now) {
     return checkAsResolved(resizing.desired, now.snapshot);
@@ -158,9 +158,8 @@ Result<Planned> planShrinking(Operation& operation, const ScaleRequest& request,
   const Upgrade& upgrade = resizing.manifest().upgrade;
   Intent intent{.action = Action::kWithdraw,
                 .setting = resizing.deployed,
-                .limits = {.most_unreachable = kAnyNumber,
-                           .tolerates_stale_views = request.skip_unreachable,
-                           .budgeted = false}};
+                .kind = PlanKind::kShrink,
+                .waivers = {.skip_unreachable = request.skip_unreachable}};
   CCTL_TRY(intent.instances,
            chooseSurplus(snapshot, {resizing.manifest(),
                                     static_cast<size_t>(resizing.outcome.count), *clients}));
@@ -178,7 +177,7 @@ Result<Planned> planShrinking(Operation& operation, const ScaleRequest& request,
     operation.warnOnce(request.service.str(), text);
   for (const auto& [id, host] : intent.instances) {
     if (snapshot.hosts.contains(host)) continue;
-    intent.limits.skipped.push_back(host);
+    intent.skipped.push_back(host);
     warnOfUnreachable(operation, host, fmt::format("unreachable, so {} is not removed yet", id));
   }
   Plan plan = planOf({WithdrawStep{instancesOf(intent.instances)},
@@ -190,8 +189,7 @@ Result<Planned> planShrinking(Operation& operation, const ScaleRequest& request,
 Result<void> removeSurplus(Operation& operation, Lease& lease, const Resizing& resizing,
                            const Planned& planned, ScaleOutcome& outcome) {
   const Intent& intent = planned.intent;
-  const PlanOutcome withdrawn =
-      executeOrUndo({operation, lease, intent.setting, intent.limits}, planned.plan);
+  const PlanOutcome withdrawn = executeOrUndo({operation, lease, intent}, planned.plan);
   if (withdrawn.error) return fail(*withdrawn.error);
   if (const auto recorded =
           recordEdit(operation, resizing.service(), recordScale(resizing.scale, intent.instances));
@@ -199,7 +197,7 @@ Result<void> removeSurplus(Operation& operation, Lease& lease, const Resizing& r
     return fail(Code::kPartial, "the registry was not updated: {}; run the same command again",
                 recorded.error().message);
   Progress progress;
-  executeUndo({operation, lease, intent.setting, bestEffort()},
+  executeUndo({operation, lease, intent.setting},
               planOf({ForgetStep{currentGenerations(intent.reachable())}}), progress);
   appendTo(outcome.failures, progress.results.late_failures);
   return {};

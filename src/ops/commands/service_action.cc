@@ -154,7 +154,7 @@ Result<std::vector<InstanceFailure>> startOnOtherPorts(Operation& operation, Lea
   };
   if (std::ranges::none_of(failure.ports_taken, is_auto)) return std::vector{failure};
   const Placed where{failure.id, failure.host};
-  Intent intent{Action::kMove, start.intent.setting, {where}, bestEffort(), {where.host}};
+  Intent intent{Action::kMove, start.intent.setting, {where}, PlanKind::kBestEffort, {where.host}};
   intent.setting.version = Version(start.snapshot.desired.version);
   CCTL_TRY(const auto spec, generationOn(operation, where, 0));
   intent.setting.release_digest = spec.release_digest;
@@ -168,7 +168,7 @@ Result<std::vector<InstanceFailure>> startOnOtherPorts(Operation& operation, Lea
   Plan plan = planOf({StopStep{{{where.instance, where.host}}}});
   plan.waves.push_back({"on other ports: others have taken theirs",
                         {StartStep{{where}}, PublishStep{{where.instance}}}});
-  PlanOutcome done = executeOrUndo({operation, lease, intent.setting, intent.limits}, plan);
+  PlanOutcome done = executeOrUndo({operation, lease, intent}, plan);
   if (done.error && done.failures.empty()) return fail(*done.error);
   results.started.merge(done.results.started);
   return done.failures;

@@ -28,9 +28,8 @@ Result<void> withdrawAndDrain(Operation& operation, const Change& change,
     for (const Endpoint& one : published.endpoints)
       if (hosts.contains(one.host)) intent.instances.push_back({one.instance, one.host});
     const std::vector<Step> steps = planChange({}, intent).waves.front().steps;
-    all.push_back({{operation, change.lease(service), intent.setting, intent.limits},
-                   intent.instances,
-                   planOf({steps.back()})});
+    all.push_back(
+        {{operation, change.lease(service), intent}, intent.instances, planOf({steps.back()})});
     Withdrawal& one = all.back();
     one.progress = execute(one.run, planOf({steps.front()}));
     if (one.progress.error) return fail(*one.progress.error);

@@ -93,6 +93,7 @@ Result<Snapshot> observeService(Operation& operation, const ServiceName& service
     Result<HostReport>& report = reports.at(host->name);
     if (!report) {
       snapshot.failed.emplace(host->name, report.error());
+      if (report.error().code == Code::kCancelled) snapshot.unasked.insert(host->name);
       continue;
     }
     addHost(*host, std::move(report->instances), operation.runtime().wall(), snapshot);
@@ -132,8 +133,16 @@ Result<ObservedCluster> observeCluster(Operation& operation,
     all[service].endpoints_revision = one.revision;
     all[service].published = std::move(one.endpoints);
   }
+  const std::vector<HostName> in_use = operation.fleet.inUse();
+  std::set<HostName> asked(in_use.begin(), in_use.end());
+  for (const HostConnection* host : hosts)
+    if (operation.isCancelled() && !host->shim->failure()) asked.erase(host->name);
   for (auto& [service, snapshot] : all) {
     snapshot.service = service;
+    for (const HostName& host : hostsOf(placementOf(service, snapshot.desired)))
+      if (!asked.contains(host) && !statuses.contains(host) &&
+          operation.inventory().findHost(host) != nullptr)
+        snapshot.unasked.insert(host);
     CCTL_CHECK(addRelatedRecords(whole->operation(), snapshot));
     for (const HostConnection* host : hosts)
       if (const auto found = statuses.find(host->name); found != statuses.end())

@@ -81,6 +81,9 @@ struct Snapshot {
   std::optional<LapseHistory> lapses{};  // known only to a master
   std::string owner_returns_to{};        // of a guest; see addOwnerOfData()
   Witnessed witnessed{};                 // known only to the leader
+  // Missing from `hosts` although nothing is wrong with them: the command has not asked them, or
+  // was interrupted meanwhile.
+  std::set<HostName> unasked{};
 
   // Null unless its host is down, or it answers no witness.
   const Loss* lossOf(const Placed& placed) const;

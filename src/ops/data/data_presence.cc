@@ -136,7 +136,7 @@ Result<void> checkNotShifted(const Operation& operation, const Planned& planned,
       isStopped(desired, where.instance.index) && !intent.handovers.contains(where.instance);
   const bool is_elsewhere =
       !place.from.starts_with(place.to + "/") && !place.to.starts_with(place.from + "/");
-  const bool may_follow = intent.action != Action::kDeploy || intent.is_rollback ||
+  const bool may_follow = intent.action != Action::kDeploy || intent.isRollback() ||
                           intent.setting.version.str() != desired.version;
   if ((is_elsewhere && may_follow) ||
       (is_stopped && (place.may_be_rearranged || intent.action == Action::kDeploy)))
@@ -198,7 +198,7 @@ Result<void> checkVolumesKept(Operation& operation, const Planned& planned, cons
   if (const auto& container = planned.intent.manifest().container)
     for (const HostMount& mount : container->mounts) left.erase(mount.host);
   left.merge(displaced);
-  if (!left.empty() && planned.intent.is_rollback && planned.intent.stateful &&
+  if (!left.empty() && planned.intent.isRollback() && planned.intent.stateful &&
       planned.intent.setting.version.str() == planned.snapshot.desired.version &&
       planned.snapshot.desired.rolling_to.empty())
     refusals.add(

@@ -5,19 +5,6 @@
 
 namespace cctl::ops {
 
-std::vector<std::string> lastingPathsOf(const Manifest& manifest) {
-  if (!manifest.container) {
-    // Add the whole directory, because the program can also write beside its `shared` paths.
-    std::vector<std::string> paths = lastingPaths(manifest.shared);
-    if (manifest.stateful || !paths.empty()) paths.emplace_back(".");
-    return paths;
-  }
-  std::vector<std::string> names;
-  for (const auto& [name, inside] : manifest.container->volumes)
-    if (!isDispensablePath(inside)) names.push_back(name);
-  return names;
-}
-
 protocol::DataInfo FileSurvey::inspect(const Placed& where,
                                        const protocol::DataInfoRequest& request) {
   if (!operation_.inventory().hosts.contains(where.host)) return {};

@@ -1,13 +1,11 @@
 // Asks the hosts about the files of instances, for the guards of one service's data.
 #pragma once
 
+#include "model/config/lasting_files.h"
 #include "ops/core/operation.h"
 #include "protocol/data_copy.h"
 
 namespace cctl::ops {
-
-// The paths in the service's data directory whose files should be kept. "." stands for all.
-std::vector<std::string> lastingPathsOf(const Manifest& manifest);
 
 class FileSurvey {
  public:

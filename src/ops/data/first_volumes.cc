@@ -45,7 +45,7 @@ Result<void> refuseUnfilledVolume(const Operation& operation, const Intent& inte
 Result<void> checkFirstVolumes(Operation& operation, const Planned& planned) {
   const Intent& intent = planned.intent;
   const Manifest& manifest = intent.manifest();
-  if (!manifest.container || manifest.container->discards_data || intent.is_rollback) return {};
+  if (!manifest.container || manifest.container->discards_data || intent.isRollback()) return {};
   Refusals refusals;
   for (const ObservedInstance& old : planned.snapshot.compared) {
     CCTL_TRY(const auto found, askAboutLayer(operation, manifest, old, LayerQuestion::kOnlyAsk));
@@ -72,7 +72,7 @@ Result<void> keepFilesForVolumes(Operation& operation, const Planned& planned) {
 Result<void> checkVolumeIsFilledInTime(const Operation& operation, const Planned& planned,
                                        const Placed& where, const std::string& files) {
   const Intent& intent = planned.intent;
-  const bool hook_comes_first = intent.manifest().hooks.pre_deploy && !intent.is_rollback &&
+  const bool hook_comes_first = intent.manifest().hooks.pre_deploy && !intent.isRollback() &&
                                 intent.setting.version.str() != planned.snapshot.desired.version;
   const bool moves = std::ranges::count(planned.moves(), where.instance, &Move::id) > 0;
   if (!hook_comes_first && !moves) return {};

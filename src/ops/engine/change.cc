@@ -39,6 +39,11 @@ Result<std::unique_ptr<Change>> Change::begin(Operation& operation, const Change
         operation.fleet.abandonIfSilent(host, why);
       return true;
     });
+  change->pings_ = operation.runtime().every(kVerdictsEvery, [self = change.get()] {
+    constexpr Millis kPatienceOfRecovery{20'000};
+    self->operation_.fleet.abandonHung(self->is_impatient_ ? kPatienceOfRecovery : Millis::max());
+    return true;
+  });
   return change;
 }
 
@@ -55,6 +60,7 @@ Result<void> Change::lock(const ChangeRequest& request, const ServiceName& servi
                      &operation_.runtime()};
   wanted.queues = request.queues;
   wanted.takes_over = request.takes_over;
+  wanted.may_displace = request.may_displace;
   CCTL_TRY(auto lease,
            Lease::acquire(operation_.registers, wanted, operation_.events, operation_.cancel));
   operation_.registers.guard(*lease);
@@ -65,9 +71,10 @@ Result<void> Change::lock(const ChangeRequest& request, const ServiceName& servi
 
 // Until its next heartbeat, a holder that still runs may write what this change has just changed.
 Result<void> Change::awaitNotice(const ChangeRequest& request) {
-  if (!request.force && request.takes_over.empty()) return {};
+  const bool is_forced = request.force || !request.takes_over.empty();
   for (const auto& [service, lease] : leases_)
-    if (const auto& left = lease->leftBehind(); left && !isLeftBehind(*left, operation_.identity)) {
+    if (const auto& left = lease->leftBehind(); left && !isLeftBehind(*left, operation_.identity) &&
+                                                (is_forced || yieldsToRecovery(left->holder))) {
       operation_.events.step(service.str(), "waits until the previous lock holder has noticed");
       return operation_.runtime().sleep(kNoticeTime, operation_.cancel);
     }
@@ -76,6 +83,7 @@ Result<void> Change::awaitNotice(const ChangeRequest& request) {
 
 Change::~Change() {
   verdicts_.reset();
+  pings_.reset();
   finish({Ending::kFailed, "ended early"});
   for (const auto& [service, lease] : leases_) operation_.registers.release(*lease);
 }
@@ -115,11 +123,12 @@ Result<void> Change::takeOver(const ServiceName& service, Lease& lease) {
   const std::string why = holderIsGone(left.holder.identity, us)
                               ? "its process ended before it was done"
                           : isLeftBehind(left, us) ? "it was silent for " + humanDuration(left.age)
-                          : lease.holder().goesBack() ? std::string(kInterruptedByRollback)
+                          : lease.holder().goesBack() ? "a rollback interrupted it"
                                                       : "it was still running";
   const ChangeEnd end{Ending::kInterrupted,
                       fmt::format("{}; its lock was taken by \"{}\"", why, operation_.command)};
   HistoryEntry entry{0, service, left.holder, operation_.runtime().wall(), end, us.text()};
+  entry.is_ended_by_rollback = !isLeftBehind(left, us) && lease.holder().goesBack();
   const auto added = appendHistory(operation_.registers, std::move(entry));
   // A history that is damaged stays so: it must not keep everybody from the service.
   if (!added && added.error().code != Code::kCorrupt) return fail(added.error());

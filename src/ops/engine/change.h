@@ -40,9 +40,10 @@ struct ChangeRequest {
   bool queues = true;  // see LockRequest
   // Of each service that is rolled out, as seen before the lock.
   std::map<ServiceName, VersionChange> rollouts = {};
-  std::vector<HostName> other_hosts = {};  // that its plans observe too
-  std::string takes_over = {};             // see LockRequest
-  bool is_of_apply = false;                // see ChangeRecord
+  std::vector<HostName> other_hosts = {};           // that its plans observe too
+  std::string takes_over = {};                      // see LockRequest
+  bool is_of_apply = false;                         // see ChangeRecord
+  std::function<Result<bool>()> may_displace = {};  // see LockRequest
 };
 
 // For dry runs, which lock nothing: kLocked as Change::begin would say it now. A holder that could
@@ -70,6 +71,9 @@ class Change {
 
   void note(const ServiceName& service, const VersionChange& versions);
 
+  // From now on, a shim that answers no ping is given up before a request's deadline has passed.
+  void giveUpOnHungHosts() { is_impatient_ = true; }
+
   // For decisions: the operation of the snapshot that was taken under the locks, or once that is
   // dropped, the live one. Drop it before the first change.
   Operation& observer() const { return observerFor(operation_); }
@@ -95,7 +99,9 @@ class Change {
   Operation& operation_;
   std::map<ServiceName, std::unique_ptr<Lease>> leases_;
   std::set<ServiceName> open_;  // not in the history yet
+  std::atomic<bool> is_impatient_ = false;
   std::unique_ptr<Ticker> verdicts_;
+  std::unique_ptr<Ticker> pings_;
   std::unique_ptr<CommandSnapshot> snapshot_;
   std::atomic<bool> is_snapshot_current_ = false;
 };

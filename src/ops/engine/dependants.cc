@@ -73,7 +73,7 @@ bool reportFollowing(Operation& operation, const ServiceName& service, Why why,
                      const Result<Reconciled>& done) {
   bool is_unfit = false;
   const Reconciled seen = done.value_or(Reconciled());
-  for (const StateDifference& one : seen.remaining)
+  for (const Drift& one : seen.remaining)
     if (one.kind == Wrong::kStaleRendering && !one.is_repairable) {
       is_unfit = true;
       if (operation.reported->isNew("cannot render " + service.str()))

@@ -10,9 +10,9 @@
 #include "ops/core/difference.h"
 #include "ops/core/observe.h"
 #include "ops/engine/executor.h"
+#include "ops/engine/recovery_watch.h"
 #include "ops/plan/degraded_warning.h"
 #include "ops/plan/ownership.h"
-#include "ops/plan/recovery_budget.h"
 #include "ops/plan/targets.h"
 #include "ops/plan/unfit_hosts.h"
 #include "ops/runs/deploy_hooks.h"
@@ -70,14 +70,14 @@ Result<void> compareInstances(Operation& operation, const Intent& intent,
 
 // Plans again without the hosts that have less than 1 MiB free. Such a host usually has the earlier
 // release, so no push has failed there, but an instance that stops could not start again.
-// checkMayLeaveOut() then refuses a rollout that may not go on without the host. A rollout that
+// checkUnfitHosts() then refuses a rollout that may not go on without the host. A rollout that
 // stops nothing first cannot lose an instance, and so is simply tried.
 void leaveOutFullHosts(Operation& operation, Planned& planned) {
   const auto stops_first = [](const Wave& wave) {
     return std::ranges::any_of(wave.steps, isStepOf<StartStep>) &&
            !isStepOf<StartStep>(wave.steps.front());
   };
-  if (!planned.plan.is_recovery && !planned.intent.skips_unfit &&
+  if (planned.intent.policy().unfit_host == FailurePolicy::UnfitHost::kRefuse &&
       std::ranges::none_of(planned.plan.waves, stops_first))
     return;
   const HostErrors full = findFullHosts(operation, planned.snapshot, hostsToChange(planned));
@@ -293,6 +293,23 @@ void removeFailedAdditions(const Execution& run, Progress& progress) {
   executeUndo(run, planOf({ForgetStep{currentGenerations(failed)}}), progress);
 }
 
+bool spansHosts(const Planned& part) { return hostsOf(part.intent.reachable()).size() > 1; }
+
+Progress progressBefore(std::span<const Planned> parts, size_t index) {
+  const auto& [intent, snapshot, plan] = parts[index];
+  Progress start;
+  start.results.late_failures = failuresOnUnfitHosts(parts[index]);
+  for (const Planned& later : parts.subspan(index)) appendTo(start.to_start, renewedBy(later.plan));
+  for (const Placed& one : renewedBy(plan)) start.renewed.insert(one.instance);
+  for (const ObservedInstance& one : plan.kept_running)
+    if (!start.renewed.contains(one.id)) start.proven_hosts.insert(one.host);
+  for (const Endpoint& one : snapshot.published)
+    if (intent.isAddition() && plan.before->serving.contains(one.instance))
+      start.proven_hosts.insert(one.host);
+  start.may_fail_wholly = !spansHosts(parts[index]) && std::ranges::any_of(parts, spansHosts);
+  return start;
+}
+
 PlanOutcome notBegun() {
   return {
       Error{Code::kRolledBack, "not attempted, because a service before it failed"}, {}, {}, {}};
@@ -315,20 +332,26 @@ void commitAllOrNone(std::span<const Planned> parts, std::vector<PlanOutcome>& o
 
 Result<Planned> planIntent(Operation& operation, Intent intent,
                            const std::set<ServiceName>& earlier) {
+  if (intent.batch && intent.manifest().isReplicaSet())
+    return fail(Code::kUsage, "{} has `primary`, so its members change one at a time; omit --batch",
+                intent.service());
   std::set<HostName> hosts(intent.hosts.begin(), intent.hosts.end());
   for (const HostName& host : intent.other_hosts)
     if (!intent.skips(host)) hosts.insert(host);
   CCTL_TRY(Snapshot snapshot,
            observeService(operation, intent.service(), std::vector(hosts.begin(), hosts.end())));
+  for (const HostName& host : hostsOf(placementOf(snapshot.service, snapshot.desired)))
+    if (!hosts.contains(host) && !intent.skips(host)) snapshot.unasked.insert(host);
   for (const HostName& host : intent.hosts) CCTL_CHECK(checkAnswered(operation, snapshot, host));
   if (intent.isRollout()) CCTL_CHECK(compareInstances(operation, intent, earlier, snapshot));
   if (mayStopMembers(intent, snapshot)) {
     CCTL_TRY(intent.members, observeWithElectors(operation, intent.manifest()));
   }
   intent.allows_degraded = operation.allows_degraded;
+  intent.is_recovery = isRecovery(snapshot, intent);
   Plan plan = planChange(snapshot, intent);
   Planned planned{std::move(intent), std::move(snapshot), std::move(plan)};
-  if (planned.plan.is_recovery || planned.intent.action == Action::kDeploy)
+  if (planned.intent.is_recovery || planned.intent.action == Action::kDeploy)
     leaveOutFullHosts(operation, planned);
   for (const DisturbedWork& work : findDisturbedWork(planned.snapshot.generations(), planned.plan))
     operation.warnOnce(work.where.instance.text(),
@@ -347,8 +370,7 @@ Result<std::vector<PlanOutcome>> executeAndCommit(Operation& operation, const Ch
   std::deque<Execution> runs;
   for (const Planned& part : parts) {
     const size_t index = runs.size();
-    runs.emplace_back(operation, change.lease(part.intent.service()), part.intent.setting,
-                      limitsOfPart(parts, index));
+    runs.emplace_back(operation, change.lease(part.intent.service()), part.intent);
     if (before_undo) runs.back().before_undo = std::bind_front(before_undo, index);
     const Result<void> marked = markBegun(runs.back(), part);
     if (marked) continue;
@@ -362,30 +384,28 @@ Result<std::vector<PlanOutcome>> executeAndCommit(Operation& operation, const Ch
   for (size_t i = 0; i < parts.size(); ++i) {
     Plan plan = parts[i].plan;
     if (parts.size() > 1) removals[i] = takeRemoval(plan);
-    Progress start;
-    start.results.late_failures = failuresOnUnfitHosts(parts[i]);
-    for (const Planned& later : parts.subspan(i)) appendTo(start.to_start, renewedBy(later.plan));
-    if (hasEndedEarly(begun.emplace_back(execute(runs[i], plan, std::move(start))))) break;
+    if (hasEndedEarly(begun.emplace_back(execute(runs[i], plan, progressBefore(parts, i))))) break;
   }
   for (size_t i = 0; i + 1 < begun.size() && std::ranges::none_of(begun, hasEndedEarly); ++i)
     verifyStarted(runs[i], begun[i]);
   for (size_t i = 0; i < begun.size() && std::ranges::none_of(begun, hasEndedEarly); ++i)
-    begun[i].error = whyProcessIsBlamed(begun, i, runs[i].limits);
+    begun[i].error = whyProcessIsBlamed(runs[i].policy, begun, i);
   for (size_t i = 0; i < begun.size(); ++i)
-    if (begun[i].error && undoesEverything(begun[i], runs[i].limits)) cause = begun[i].error;
+    if (begun[i].error && undoesEverything(begun[i], runs[i].policy)) cause = begun[i].error;
   for (size_t i = 0; i < begun.size() && std::ranges::none_of(begun, hasEndedEarly); ++i)
     finishWave(runs[i], removals[i], begun[i]);
   for (size_t i = begun.size(); i-- > 0;) {
     if (!begun[i].error) begun[i].error = cause;
     undo(runs[i], begun[i]);
-    if (parts[i].intent.only_adds) removeFailedAdditions(runs[i], begun[i]);
+    if (parts[i].intent.isAddition()) removeFailedAdditions(runs[i], begun[i]);
   }
   std::vector<PlanOutcome> outcomes;
   for (size_t i = 0; i < parts.size(); ++i)
-    outcomes.push_back(i < begun.size() ? outcomeOf(begun[i], runs[i].limits) : notBegun());
+    outcomes.push_back(i < begun.size() ? outcomeOf(begun[i], runs[i].policy) : notBegun());
   commitAllOrNone(parts, outcomes);
   for (size_t i = 0; i < parts.size(); ++i)
     outcomes[i] = commit(runs[i], parts[i], std::move(outcomes[i]));
+  watchRecovery(runs, parts, begun, outcomes);
   return outcomes;
 }
 

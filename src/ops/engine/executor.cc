@@ -1,12 +1,13 @@
 #include "ops/engine/executor.h"
 
 #include <algorithm>
+#include <span>
 
 #include "base/append.h"
 #include "model/core/node_set.h"
+#include "ops/core/probe.h"
 #include "ops/engine/steps.h"
 #include "ops/ingress/answer_watch.h"
-#include "ops/plan/recovery_budget.h"
 #include "ops/plan/undo_order.h"
 #include "ops/serving/joint_turn.h"
 #include "ops/serving_checks/lapses.h"
@@ -27,27 +28,42 @@ Result<void> checkNotInterrupted(const Execution& run, const Progress& progress)
   return {};
 }
 
+// The current wave may have withdrawn these instances, and then have lost their hosts.
+void republishUnreached(const Execution& run, const std::vector<InstanceFailure>& failures,
+                        Progress& progress) {
+  std::set<InstanceId> withdrawn;
+  for (const Step& done : std::span(progress.done).subspan(progress.wave_start))
+    if (const auto* withdraw = std::get_if<WithdrawStep>(&done); withdraw && withdraw->is_temporary)
+      withdrawn.insert(withdraw->items.begin(), withdraw->items.end());
+  RestoreStep restore;
+  for (const InstanceFailure& one : failures)
+    if (one.unreachable && withdrawn.contains(one.id) && mayStillServe(run, one.id, progress))
+      restore.items.push_back(one.id);
+  executeUndo(run, planOf({restore}), progress);
+}
+
 // Fails if the budgets are spent. Otherwise it rolls the failed instances back alone.
 Result<void> containFailures(const Execution& run, const std::vector<InstanceFailure>& failures,
                              Progress& progress) {
   CCTL_CHECK(checkNotInterrupted(run, progress));
-  const std::optional<Error> spent =
-      run.limits.recovery ? whyGivingUp(progress, *run.limits.recovery)
-                          : spentBudget(progress, run.limits, run.manifest().upgrade);
-  if (spent && run.limits.roll_back) return fail(*spent);
+  const std::optional<Error> spent = whyPlanEnds(run.policy, run.skipped.size(), progress);
+  if (spent && run.policy.undoes()) return fail(*spent);
   if (spent) progress.spent = spent;
   if (run.before_undo)
     run.before_undo(progress, spent.value_or(Error{Code::kFailed, failures.back().text()}));
   std::set<InstanceId> reachable;
   for (const InstanceFailure& one : failures) {
     if (!one.unreachable) reachable.insert(one.id);
-    if (run.limits.vetoable)
+    if (run.policy.is_supervised)
       run.operation.events.onEvent({OpEventKind::kFailure,
                                     one.id.text(),
                                     fmt::format("failed on {}: {}", one.host, one.problem),
                                     {}});
   }
   executeUndo(run, planUndoAlone(progress, reachable), progress);
+  republishUnreached(run, failures, progress);
+  if (const std::optional<Error> stop = whyRecoveryStops(run.policy, progress))
+    progress.spent = stop;
   return {};
 }
 
@@ -159,7 +175,7 @@ Result<std::optional<Shortfall>> executeSteps(const Execution& run, const Wave& 
 // undone, so nothing is rolled back after one.
 Result<void> containSetbacks(const Execution& run, Progress& progress, bool is_end,
                              std::optional<size_t> sample = {}) {
-  if (!run.limits.vetoable) return {};
+  if (!run.policy.is_supervised) return {};
   auto [failures, has_lapse] = findSetbacks(run, progress, sample);
   std::vector<InstanceFailure> late;
   if (failures.empty() && has_lapse && progress.heeds_lapses) {
@@ -189,13 +205,13 @@ Result<void> executeWhenSpared(const Execution& run, const Wave& wave, AnswerWat
       executeUndo(run, planUndo(progress, progress.wave_start), progress);
     CCTL_CHECK(containSetbacks(run, progress, false));
     if (!end) end.emplace(runtime, run.manifest().health.start_timeout);
-    if (!shortfall->may_end || end->passed() || !run.limits.vetoable) {
+    if (!shortfall->may_end || end->passed() || !run.policy.is_supervised) {
       const std::string why =
           shortfall->text +
           "; repeat the command once more instances serve, or add --allow-degraded";
-      if (run.limits.recovery && !servesAnywhere(progress, *run.limits.recovery))
+      if (run.policy.isRecovery() && !servesAnywhere(progress))
         return fail(Code::kFailed, "{}", why);
-      progress.spent = Error{run.limits.vetoable ? Code::kPartial : Code::kFailed, why};
+      progress.spent = Error{run.policy.is_supervised ? Code::kPartial : Code::kFailed, why};
       break;
     }
     if (std::exchange(reported, shortfall->text) != shortfall->text)
@@ -203,6 +219,29 @@ Result<void> executeWhenSpared(const Execution& run, const Wave& wave, AnswerWat
     CCTL_CHECK(runtime.sleep(kTryAgainEvery, run.operation.cancel));
   }
   return {};
+}
+
+// Fails the instances that the wave would withdraw from a host that is known not to answer, so that
+// they stay published.
+Result<void> passLostHosts(const Execution& run, const Wave& wave, Progress& progress) {
+  if (!run.policy.is_supervised || takenDownBy(wave).empty()) return {};
+  const Plan part = planOf(wave.steps);
+  Placement renewed = itemsOf<StartStep>(part);
+  for (const OldGeneration& one : itemsOf<RestartStep>(part)) renewed.push_back(one.place());
+  const std::set<HostName> lost = progress.lostHosts();
+  std::erase_if(renewed, [&](const Placed& one) {
+    return !lost.contains(one.host) && !run.operation.deaf.contains(one.host);
+  });
+  const auto reports =
+      probeHosts(run.operation.fleet, hostsOf(renewed), run.service().str(), run.operation.cancel);
+  std::vector<InstanceFailure> failures;
+  for (const auto& [id, host] : renewed)
+    if (const auto& report = reports.at(host); !report && report.error().code == Code::kUnreachable)
+      failures.push_back(failureOf(id, host, report.error()));
+  if (failures.empty()) return {};
+  beginWave(progress, {});
+  appendTo(progress.results.failures, failures);
+  return containFailures(run, failures, progress);
 }
 
 // All started instances are verified before and after the last wave, which has the removals.
@@ -215,6 +254,7 @@ Result<void> executeWave(const Execution& run, const Plan& plan, size_t index, A
     CCTL_CHECK(checkOtherHosts(run, progress));
   }
   if (!wave.title.empty()) run.operation.events.phase((wave.canary ? "canary: " : "") + wave.title);
+  CCTL_CHECK(passLostHosts(run, wave, progress));
   CCTL_CHECK(executeWhenSpared(run, wave, answers, progress));
   CCTL_CHECK(observeStandbys(run, wave, progress));
   const bool is_near_end = index + 2 >= plan.waves.size();
@@ -225,7 +265,7 @@ Result<void> executeWave(const Execution& run, const Plan& plan, size_t index, A
 // An earlier run of the rollout may not have observed its instances to the end.
 Result<void> observeKept(const Execution& run, const Plan& plan, Progress& progress) {
   ObserveStep step{{}, run.manifest().upgrade.observe};
-  if (!run.limits.resumes || step.duration == Millis(0)) return {};
+  if (!plan.resumes || step.duration == Millis(0)) return {};
   for (const ObservedInstance& one : plan.kept_running) {
     step.items.push_back(one.id);
     progress.results.started[one.id] = {one.host, one.generation, one.version, one.ports,
@@ -311,7 +351,7 @@ void undoWhileServing(const Execution& run, const Plan& plan, Progress& progress
 // its new place is not recorded.
 void keepRepaired(const Execution& run, Progress& progress) {
   const std::set<InstanceId> repaired = findRepaired(progress);
-  if (repaired.empty() || !run.limits.budgeted) return;
+  if (repaired.empty() || run.policy.is_all_or_nothing) return;
   const auto peers = observePeers(run, progress);
   if (!peers) return;  // without a quorum, the undo withdraws nothing
   for (const Replica& one : replicasOf(peers->snapshot)) {
@@ -335,6 +375,27 @@ Progress execute(const Execution& run, const Plan& plan, Progress progress) {
 void verifyStarted(const Execution& run, Progress& progress) {
   if (const Result<void> done = containSetbacks(run, progress, true); !done)
     progress.error = done.error();
+}
+
+bool watchCommitted(const Execution& run, const Timer& watch, Progress& progress) {
+  Results& results = progress.results;
+  for (;;) {
+    std::set<InstanceId> failed = progress.failed();
+    for (const InstanceFailure& one : results.late_failures) failed.insert(one.id);
+    std::vector<InstanceId> ids;
+    for (const auto& [id, running] : results.started)
+      if (!failed.contains(id) && !run.operation.deaf.contains(running.host)) ids.push_back(id);
+    if (ids.empty()) return true;
+    StepResult seen = watchBatch(run, ids, watch, progress);
+    if (run.operation.isCancelled() || !run.lease->held()) return false;
+    for (InstanceFailure& one : seen.results.failures) one.is_renewed = true;
+    appendTo(results.late_failures, seen.results.failures);
+    if (!seen.results.failures.empty()) continue;
+    if (watch.passed()) return true;
+    for (const InstanceFailure& one : perform(run, ObserveStep{ids}, progress).results.failures)
+      if (one.unreachable) results.late_failures.push_back(one);
+    return false;
+  }
 }
 
 void finishWave(const Execution& run, const Wave& rest, Progress& progress) {
@@ -368,9 +429,9 @@ void undo(const Execution& run, Progress& progress) {
   const std::set<InstanceId>& repaired = progress.results.repaired;
   run.operation.events.phase(fmt::format(
       "{}; rolling back {} to {}{}", interrupted ? "interrupted" : "a step has failed",
-      undoesEverything(progress, run.limits) ? "this command's changes" : "the unfinished change",
+      undoesEverything(progress, run.policy) ? "this command's changes" : "the unfinished change",
       run.service(), repaired.empty() ? "" : ", except for " + foldNames(repaired)));
-  const Plan plan = planUndo(progress, undoFrom(progress, run.limits));
+  const Plan plan = planUndo(progress, undoFrom(progress, run.policy));
   if (run.manifest().isReplicaSet()) return undoInTurns(run, plan, progress);
   const auto needs_peers = [&](const Wave& wave) { return keptByUndo(wave, progress) > 0; };
   if (std::ranges::any_of(plan.waves, needs_peers)) return undoWhileServing(run, plan, progress);
@@ -380,7 +441,7 @@ void undo(const Execution& run, Progress& progress) {
 PlanOutcome executeOrUndo(const Execution& run, const Plan& plan) {
   Progress progress = execute(run, plan);
   undo(run, progress);
-  return outcomeOf(progress, run.limits);
+  return outcomeOf(progress, run.policy);
 }
 
 }  // namespace cctl::ops

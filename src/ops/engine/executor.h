@@ -24,14 +24,17 @@
 
 namespace cctl::ops {
 
-// Runs the waves in order, until one fails. An instance that fails within the limits is rolled
+// Runs the waves in order, until one fails. An instance that fails within the budget is rolled
 // back alone, and the later steps skip it. `progress` continues an earlier plan.
 Progress execute(const Execution& run, const Plan& plan, Progress progress = {});
 // A started instance that has crashed since counts as failed. execute() does this after each wave.
 void verifyStarted(const Execution& run, Progress& progress);
 // Runs the rest of the last wave of a plan that execute() has been through.
 void finishWave(const Execution& run, const Wave& rest, Progress& progress);
-// Rolls back after an error, as far as the limits ask.
+// Watches the started instances of a committed plan. Returns false if the watch has ended early.
+// It undoes nothing: those that crash or are lost become late failures.
+bool watchCommitted(const Execution& run, const Timer& watch, Progress& progress);
+// Rolls back after an error, as far as the policy asks.
 void undo(const Execution& run, Progress& progress);
 // Runs the result of planUndo().
 void executeUndo(const Execution& run, const Plan& plan, Progress& progress);

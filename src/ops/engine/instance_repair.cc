@@ -52,8 +52,8 @@ Result<HostErrors> copyValues(const Effects& effects, const Desired& desired,
 }
 
 // Gives instances their recorded target. `intent` has instances with the same target, and the
-// limits. A repair never applies an edit of a manifest. Instances that needed no new generation
-// count as started.
+// kind of plan. A repair never applies an edit of a manifest. Instances that needed no new
+// generation count as started.
 Result<PlanOutcome> renew(Operation& operation, Lease& lease, const Desired& desired,
                           Intent intent) {
   const Effects effects(operation, lease);
@@ -71,8 +71,7 @@ Result<PlanOutcome> renew(Operation& operation, Lease& lease, const Desired& des
     if (const HostErrors full = findFullHosts(operation, planned.snapshot, intent.hosts);
         !full.empty())
       return fail(full.begin()->second);
-  PlanOutcome outcome =
-      executeOrUndo({operation, lease, intent.setting, intent.limits}, planned.plan);
+  PlanOutcome outcome = executeOrUndo({operation, lease, intent}, planned.plan);
   if (outcome.error) return outcome;
   for (const ObservedInstance& one : planned.plan.kept_running)
     outcome.results.started.try_emplace(one.id,
@@ -153,10 +152,8 @@ std::vector<Result<void>> rollEach(Operation& operation, Lease& lease, const Sna
   std::set<int> started, failed;
   std::set<HostName> tried, untried;
   for (const Drift& one : differences) {
-    const auto outcome =
-        renew(operation, lease, snapshot.desired,
-              {.instances = {{one.id, one.host}},
-               .limits = {.tolerates_stale_views = true, .budgeted = false, .vetoable = false}});
+    const auto outcome = renew(operation, lease, snapshot.desired,
+                               {.instances = {{one.id, one.host}}, .kind = PlanKind::kRenewal});
     const std::optional<Error> error = outcome ? outcome->error : outcome.error();
     results.push_back(error ? fail(*error) : Result<void>());
     const bool has_failed = error && error->code == Code::kRolledBack;
@@ -194,8 +191,7 @@ Result<PlanOutcome> startRenewed(Operation& operation, Lease& lease, const Desir
       else if (isStopped(desired, one.instance.index))
         hold.items.push_back(one);
     Progress progress;
-    executeUndo({operation, lease, plainSetting(operation, service), bestEffort()}, planOf({hold}),
-                progress);
+    executeUndo({operation, lease, plainSetting(operation, service)}, planOf({hold}), progress);
     if (const auto recorded = recordEdit(operation, service, recordRenewals(started, {}));
         !recorded)
       outcome.error =

@@ -21,7 +21,9 @@ Result<void> predictFor(Operation& operation, const ServiceName& service,
     CCTL_TRY(const Snapshot snapshot, observeService(operation, name));
     const Placement placement = followersOf(snapshot);
     CCTL_TRY(const auto counts, countChanges(operation, manifest, placement, service, stages));
-    DependantChange running{name, action, batchSize(snapshot, manifest, action), {}};
+    const BatchRule rule{.grows = mayGrowBatches(manifest, operation.inventory().templates)};
+    DependantChange running{
+        name, action, batchSize(snapshot, manifest, rule, action), {}, rule.beginsWithOne()};
     DependantChange stopped{name, OnChange::kNone, running.batch, {}};
     for (size_t i = 0; i < counts.size(); ++i) {
       const InstanceId& id = placement[i].instance;

@@ -117,12 +117,13 @@ Result<void> recordRepairs(const Execution& run, const Snapshot& snapshot, const
 // Only the views of reachable hosts keep an orphan running.
 Result<void> runRepairPlan(Operation& operation, Lease& lease, const RunSetting& setting,
                            const RepairRound& round, Reconciled& result) {
-  Limits limits = bestEffort();
-  limits.tolerates_stale_views = false;
-  limits.most_unreachable = unreachableViews(operation, setting.manifest->service).size();
-  const Progress progress = execute({operation, lease, setting, limits}, round.plan);
+  std::vector<HostName> unreachable;
+  for (const auto& [host, why] : unreachableViews(operation, setting.manifest->service))
+    unreachable.push_back(host);
+  const Execution run(operation, lease, setting, PlanKind::kCleanup, std::move(unreachable));
+  const Progress progress = execute(run, round.plan);
   if (progress.error && progress.error->code != Code::kFailed) return fail(*progress.error);
-  const std::vector<InstanceFailure> failures = outcomeOf(progress, limits).failures;
+  const std::vector<InstanceFailure> failures = outcomeOf(progress, run.policy).failures;
   appendTo(result.failures, failures);
   for (const Drift& one : round.differences) {
     const auto failure = std::ranges::find_if(failures, [&](const auto& failed) {
@@ -302,8 +303,7 @@ Result<Reconciled> reconcileLocked(Operation& operation, Lease& lease, const Rep
     result.has_acted = true;
     if (operation.isCancelled()) return fail(Code::kCancelled, "interrupted");
     CCTL_TRY(const ServiceMap* services, servicesAsDeployed(operation));
-    const Execution run(operation, lease, plainSetting(operation, *services, service),
-                        bestEffort());
+    const Execution run(operation, lease, plainSetting(operation, *services, service));
     const RepairRound round = planRepair(std::move(due), snapshot, run.manifest().upgrade);
     for (const Drift& one : round.differences) attempted.insert(one.key());
     CCTL_CHECK(repair(run, snapshot, round, policy, result));
@@ -339,8 +339,9 @@ Result<Reconciled> lockAndReconcile(Operation& operation, const ServiceName& ser
     return result;
   }
   const bool was_recovery =
-      change->leftBehind(service) ||
-      std::ranges::any_of(result->repaired, [](const auto& one) { return one.is_recovery; });
+      change->leftBehind(service) || std::ranges::any_of(result->repaired, [](const auto& one) {
+        return one.is_from_interruption;
+      });
   const ChangeEnd end = endOfRepairs(*result, was_recovery);
   if (end.detail.empty() && !result->followed) change->leaveUnrecorded(service);
   change->finish(end);
@@ -376,7 +377,7 @@ Result<Reconciled> reconcile(Operation& operation, const Snapshot& snapshot,
     Lease* const ours = is_health ? nullptr : operation.registers.leaseOn(snapshot.service);
     const Execution run =
         ours != nullptr
-            ? Execution(operation, *ours, setting, bestEffort())
+            ? Execution(operation, *ours, setting)
             : Execution(operation, is_health ? Unfenced::kHealthOnly : Unfenced::kConfigOnly,
                         setting);
     CCTL_CHECK(repair(run, snapshot,

@@ -1,6 +1,7 @@
 #include "ops/engine/rendering_repair.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "ops/engine/executor.h"
 #include "ops/serving/replica_members.h"
@@ -88,8 +89,10 @@ void followBatch(const Execution& run, const Snapshot& snapshot, FollowProgress&
       const protocol::InstanceStatus* status = snapshot.current(one.host, one.id.index);
       return status != nullptr ? observedFrom(one.host, *status).turn() : StopTurn::kBroken;
     });
-  const auto batch =
-      takeBatch(progress.pending, snapshot.desired, batchSize(snapshot, run.manifest(), action));
+  const BatchRule rule{.grows = mayGrowBatches(run.manifest(), run.setting.inventory->templates)};
+  const bool is_single = rule.beginsWithOne() && !std::exchange(progress.has_begun, true);
+  const auto batch = takeBatch(progress.pending, snapshot.desired,
+                               is_single ? 1 : batchSize(snapshot, run.manifest(), rule, action));
   Result<void> done =
       why == Why::kRestored || run.operation.allows_degraded
           ? Result<void>()

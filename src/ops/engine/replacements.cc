@@ -117,7 +117,7 @@ void removeFrom(const Execution& run, const InstanceId& id, const HostName& host
 Result<void> replaceAll(Operation& operation, Lease& lease, const Snapshot& snapshot,
                         const RunSetting& deployed, const std::vector<Move>& moves,
                         const FailoverSetting& setting, FailoverOutcome& outcome) {
-  Execution run(operation, lease, deployed, bestEffort());
+  Execution run(operation, lease, deployed);
   run.push_moved = setting.on_published;
   std::set<HostName> distinct;
   for (const Move& move : moves) distinct.insert(move.to);

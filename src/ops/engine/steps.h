@@ -31,7 +31,7 @@ StepResult perform(const Execution& run, const RevertDataStep& step, const Progr
 // steps_observe.cc
 StepResult perform(const Execution& run, const ObserveStep& step, const Progress& progress);
 // Waits until one of these instances fails, or until `watch` has passed. It ends early if a host of
-// the service is lost, because a failover needs the lock.
+// the service is lost, because a failover needs the lock, or if the lock is lost.
 StepResult watchBatch(const Execution& run, const std::vector<InstanceId>& ids, const Timer& watch,
                       const Progress& progress);
 // What has happened to the started instances, of any wave, that are not known to have failed.

@@ -15,7 +15,9 @@
 namespace cctl::ops {
 namespace {
 
-Why reasonOf(const Execution& run) { return run.limits.vetoable ? Why::kProposed : Why::kChanged; }
+Why reasonOf(const Execution& run) {
+  return run.policy.is_supervised ? Why::kProposed : Why::kChanged;
+}
 
 // Pushes the endpoints to the hosts, and has dependent services reconfigured. An empty list that
 // `is_temporary` is of no use to a dependent service, which would have to follow twice.
@@ -32,6 +34,7 @@ Result<void> announce(const Execution& run, Why why, const EndpointChange* chang
     if (error.code == Code::kUnreachable || error.code == Code::kTimeout)
       operation.deaf.insert(host);
   if (is_temporary && change != nullptr && change->after.endpoints.empty()) return {};
+  if (run.defers_dependents) return {};
   operation.reached("dependants");
   if (!was_interrupted) return reconfigureDependents(operation, run.service(), why);
   Operation rollback = operation;  // it serves the interrupt, and must include the dependents
@@ -76,7 +79,11 @@ Result<void> awaitViewsOf(const Execution& run, StaleViews stale, const Progress
                           const CancelToken* cancel) {
   stale.merge(staleViews(run.operation, run.service(), cancel));
   if (cancel != nullptr && cancel->cancelled()) return fail(Code::kCancelled, "interrupted");
-  return tolerateStaleViews(run.operation, run.limits, progress.lostHosts(), stale);
+  std::set<HostName> lost = progress.lostHosts();
+  lost.insert(run.skipped.begin(), run.skipped.end());
+  const size_t most_lost =
+      run.policy.tolerates_stale_views ? kAnyNumber : mostLostHosts(run.policy, run.skipped.size());
+  return tolerateStaleViews(run.operation, most_lost, std::move(lost), stale);
 }
 
 DrainSituation situationOf(const Execution& run, const DrainStep& step, const Progress& progress) {
@@ -96,7 +103,7 @@ DrainSituation situationOf(const Execution& run, const DrainStep& step, const Pr
           .others_serve = std::ranges::all_of(step.items, has_successor) ||
                           std::ranges::any_of(progress.published, still_serves),
           .comes_back = withdrawal != nullptr && withdrawal->is_temporary,
-          .is_rollback = run.limits.is_rollback};
+          .is_rollback = run.policy.kind == PlanKind::kRollback};
 }
 
 // If its host is lost now, the reconciler ends the handover there later.
@@ -225,7 +232,8 @@ StepResult perform(const Execution& run, const WithdrawStep& step, const Progres
   if (change) return {.error = errorOf(announce(run, reasonOf(run), &*change, step.is_temporary))};
   StepResult result{.error = change.error()};
   // Without a quorum nothing was written, so there is nothing to undo.
-  if (change.error().code == Code::kNoQuorum && !run.limits.vetoable) result.committed = step.items;
+  if (change.error().code == Code::kNoQuorum && !run.policy.is_supervised)
+    result.committed = step.items;
   return result;
 }
 

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/append.h"
+#include "ops/engine/dependants.h"
 #include "ops/engine/steps.h"
 #include "ops/ports/reachability.h"
 
@@ -21,7 +22,7 @@ std::vector<InstanceFailure> findUnreachable(const Execution& run, const Progres
   std::erase_if(fresh, [&](const Endpoint& one) {
     return std::ranges::count(progress.published, one.address, &Endpoint::address) > 0;
   });
-  if (problems.empty() && run.limits.vetoable)
+  if (problems.empty() && run.policy.is_supervised)
     problems = checkReachableFromProxies(run.operation, run.manifest(), fresh);
   std::vector<InstanceFailure> failures;
   for (const auto& [where, problem] : problems)
@@ -30,7 +31,7 @@ std::vector<InstanceFailure> findUnreachable(const Execution& run, const Progres
 }
 
 EarlyPublisher::EarlyPublisher(const Execution& run, const Progress& progress)
-    : run_(run), progress_(progress), operation_(run.operation) {}
+    : run_(run), progress_(progress), operation_(run.operation), for_dependents_(run.operation) {}
 
 void EarlyPublisher::add(const InstanceId& id, const Running& running) {
   std::unique_lock lock(mutex_);
@@ -41,13 +42,47 @@ void EarlyPublisher::add(const InstanceId& id, const Running& running) {
     lock.unlock();
     if (!result_.error && !operation_.isCancelled()) publish(std::move(ready));
     lock.lock();
+    are_dependents_behind_ |= !result_.published.empty();
   }
   is_publishing_ = false;
 }
 
+void EarlyPublisher::beginLane() {
+  const std::lock_guard lock(mutex_);
+  ++lanes_;
+}
+
 // The instances were down, so a dependent service that fails with them is no reason to undo them.
+void EarlyPublisher::endLane() {
+  std::unique_lock lock(mutex_);
+  --lanes_;
+  if (std::exchange(is_notifying_, true)) return;
+  while (are_dependents_behind_ && !error_of_dependents_ && !for_dependents_.isCancelled()) {
+    awaitOtherLanes(lock);
+    are_dependents_behind_ = false;
+    lock.unlock();
+    for_dependents_.reached("dependants");
+    error_of_dependents_ =
+        errorOf(reconfigureDependents(for_dependents_, run_.service(), Why::kChanged));
+    lock.lock();
+  }
+  is_notifying_ = false;
+}
+
+// Instances that become ready within moments of each other cost a dependent service one restart.
+void EarlyPublisher::awaitOtherLanes(std::unique_lock<std::mutex>& lock) {
+  constexpr Millis kTogether{3'000}, kPoll{50};
+  Runtime& runtime = for_dependents_.runtime();
+  for (const Timer end(runtime, kTogether); lanes_ > 0 && !end.passed();) {
+    lock.unlock();
+    const Result<void> slept = runtime.sleep(kPoll, for_dependents_.cancel);
+    lock.lock();
+    if (!slept) return;
+  }
+}
+
 void EarlyPublisher::publish(std::map<InstanceId, Running> ready) {
-  const Execution checking(operation_, *run_.lease, run_.setting, run_.limits);
+  const Execution checking(run_, operation_, run_.setting);
   for (InstanceFailure& one : findUnreachable(checking, progress_, ready)) {
     ready.erase(one.id);
     result_.results.failures.push_back(std::move(one));
@@ -57,15 +92,17 @@ void EarlyPublisher::publish(std::map<InstanceId, Running> ready) {
   appendTo(result_.published, step.items);
   Progress started;
   started.results.started = std::move(ready);
-  result_.error =
-      perform({operation_, *run_.lease, run_.setting, bestEffort()}, step, started).error;
+  Execution publishing(operation_, *run_.lease, run_.setting);
+  publishing.defers_dependents = true;
+  result_.error = perform(publishing, step, started).error;
 }
 
 void EarlyPublisher::finish(StepResult& result) {
-  run_.operation.takeFindings(operation_);
+  for_dependents_.deaf.merge(operation_.deaf);
+  run_.operation.takeFindings(for_dependents_);
   appendTo(result.results.failures, result_.results.failures);
   result.published = result_.published;
-  result.error = result_.error;
+  result.error = result_.error ? result_.error : error_of_dependents_;
   if (!result.error && operation_.isCancelled()) result.error = {Code::kCancelled, "interrupted"};
 }
 

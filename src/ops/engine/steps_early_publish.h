@@ -1,8 +1,10 @@
 // Publishes each instance of a StartStep as soon as it is ready, while the others still start.
+// Dependent services follow on another thread, so that no instance waits for their restarts.
 #pragma once
 
 #include <map>
 #include <mutex>
+#include <optional>
 
 #include "ops/effects/execution.h"
 
@@ -20,20 +22,30 @@ class EarlyPublisher {
   // Publishes the instance. Any thread may call it. If another one is publishing, it returns at
   // once, and that thread publishes this instance next.
   void add(const InstanceId& id, const Running& running);
+  // A thread calls these before and after its starts. The second gives the dependent services what
+  // was published, unless another thread does that.
+  void beginLane();
+  void endLane();
   // Afterwards: adds what it has done to the result of the starts.
   void finish(StepResult& result);
 
  private:
   void publish(std::map<InstanceId, Running> ready);
+  void awaitOtherLanes(std::unique_lock<std::mutex>& lock);
 
   const Execution& run_;
   const Progress& progress_;
   Operation operation_;
   StepResult result_;
+  Operation for_dependents_;
+  std::optional<Error> error_of_dependents_;
 
   std::mutex mutex_;  // guards what follows
   std::map<InstanceId, Running> waiting_;
+  size_t lanes_ = 0;  // in progress
   bool is_publishing_ = false;
+  bool are_dependents_behind_ = false;
+  bool is_notifying_ = false;
 };
 
 }  // namespace cctl::ops

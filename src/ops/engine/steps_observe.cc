@@ -178,8 +178,8 @@ Result<void> checkOtherHosts(const Execution& run, const Progress& progress) {
       continue;
     const auto waiting = std::ranges::find_if(
         there, [&](const Placed& one) { return !progress.results.started.contains(one.instance); });
-    if (waiting != there.end() && lost.insert(host).second && run.limits.roll_back &&
-        lost.size() + run.limits.skipped.size() > run.limits.most_unreachable)
+    if (waiting != there.end() && lost.insert(host).second && run.policy.undoes() &&
+        lost.size() + run.skipped.size() > mostLostHosts(run.policy, run.skipped.size()))
       return fail(Code::kFailed, "{} is down, so {} cannot be replaced there", host,
                   waiting->instance);
     operation.warnOnce(
@@ -200,7 +200,7 @@ StepResult watchBatch(const Execution& run, const std::vector<InstanceId>& ids, 
     const WatchedBatch seen = inspectBatch(run, batch, progress.before);
     const Millis elapsed = watch.elapsed();
     result.results.failures = seen.failures;
-    if (!seen.failures.empty() || seen.has_lost_host ||
+    if (!seen.failures.empty() || seen.has_lost_host || !run.lease->held() ||
         (seen.is_in_doubt ? elapsed >= kLongestWatch : watch.passed()))
       break;
     if (elapsed >= checked + kCheckOthersEvery) {

@@ -16,8 +16,8 @@ Result<int> prepareForRestore(const Execution& run, const Placed& where,
   setting.manifest = &manifest;
   CCTL_TRY(const auto endpoints, endpointsFor(run.operation.registers, manifest));
   CCTL_TRY(const auto allocated, run.effects.allocate(where, manifest, {}));
-  CCTL_TRY(auto spec, renderFor(Execution(run.operation, *run.lease, setting, run.limits), where,
-                                allocated.generation, allocated.ports, endpoints));
+  CCTL_TRY(auto spec, renderFor(Execution(run, run.operation, setting), where, allocated.generation,
+                                allocated.ports, endpoints));
   if (!spec.backup) return fail(Code::kStalePlan, "it was deployed without `backup` meanwhile");
   spec.backup->only_restores = true;
   if (spec.backup->is_built_in && source.repository)

@@ -16,6 +16,7 @@
 #include "ops/rendering/render_context.h"
 #include "ops/runs/job_runs.h"
 #include "ops/serving/serving.h"
+#include "ops/serving_checks/peers.h"
 #include "ops/serving_checks/reload_checks.h"
 #include "ops/serving_checks/replica_set.h"
 #include "ops/state/data_owners.h"
@@ -214,7 +215,7 @@ Result<void> observeBefore(const Execution& run, const Plan& plan, Progress& pro
       serving.push_back(one);
   for (const Endpoint& one : serving) progress.before.serving.insert(one.instance);
   // A repair has no previous version to compare with.
-  if (!run.limits.vetoable || renewedBy(plan).empty()) return {};
+  if (!run.policy.is_supervised || renewedBy(plan).empty()) return {};
   progress.answering_ports =
       answeringPorts(run.operation, serving.empty() ? progress.published : serving);
   // Neither has a first deploy, but its routes need their ports.
@@ -230,11 +231,13 @@ StepResult perform(const Execution& run, const StartStep& step, const Progress& 
   std::optional<EarlyPublisher> publisher;
   if (step.publishes) publisher.emplace(run, progress);
   run.operation.runtime().forEach(lanes.size(), run.operation.fleet.forks(), [&](size_t lane) {
+    if (publisher) publisher->beginLane();
     for (const size_t i : lanes[lane]) {
       attempts[i] = startOnFreePorts(run, step.items[i], *endpoints, step.in_handover, progress);
       if (publisher && !attempts[i].failure)
         publisher->add(step.items[i].instance, *attempts[i].running);
     }
+    if (publisher) publisher->endLane();
   });
   StepResult result;
   std::map<std::string, std::set<HostName>> hosts_by_limit;
@@ -278,7 +281,7 @@ StepResult perform(const Execution& run, const StartExistingStep& step, const Pr
   return result;
 }
 
-StepResult perform(const Execution& run, const RestartStep& step, const Progress& /*progress*/) {
+StepResult perform(const Execution& run, const RestartStep& step, const Progress& progress) {
   const std::set<InstanceId> busy = awaitJobRuns(run, step.items);
   // If the instances that were to serve meanwhile are lost, these take turns.
   const bool others_serve =
@@ -297,7 +300,8 @@ StepResult perform(const Execution& run, const RestartStep& step, const Progress
     if (busy.contains(old.id)) reportEndedRun(run, old.place(), result.results);
     std::optional<InstanceFailure>& failure = attempts[i].failure;
     if (failure && run.lease != nullptr && !run.manifest().isReplicaSet() &&
-        !readyFor(run.operation.fleet, old.place())) {
+        !readyFor(run.operation.fleet, old.place()) &&
+        !(failure->unreachable && mayStillServe(run, old.id, progress))) {
       result.results.down.insert(old.id);
       if (failure->unreachable)
         failure->problem +=
@@ -380,6 +384,8 @@ StepResult perform(const Execution& run, const ResumeStep& step, const Progress&
   for (size_t i = 0; i < started.size() && step.were_stopped; ++i) {
     const OldGeneration& old = step.items[i];
     if (started[i] || readyFor(run.operation.fleet, old.place(), old.generation)) continue;
+    if (started[i].error().code == Code::kUnreachable && mayStillServe(run, old.id, progress))
+      continue;
     const auto successor = progress.results.started.find(old.id);
     if (successor == progress.results.started.end()) {
       result.results.down.insert(old.id);

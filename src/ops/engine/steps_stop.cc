@@ -78,9 +78,10 @@ StepResult perform(const Execution& run, const StopStep& step, const Progress& p
   for (size_t i = 0; i < replies.size(); ++i) {
     const OldGeneration& old = step.items[i];
     if (replies[i] && replies[i]->ended_run) reportEndedRun(run, old.place(), result.results);
+    if (replies[i]) result.results.stopped.insert(old.id);
     if (replies[i]) continue;
     InstanceFailure failure = failureOf(old.id, old.host, replies[i].error());
-    if (!failure.unreachable && !run.limits.recovery) {
+    if (!failure.unreachable && !run.policy.isRecovery()) {
       errors.emplace_back(fail(replies[i].error()));
       continue;
     }

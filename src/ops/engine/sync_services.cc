@@ -63,7 +63,7 @@ void warnOfRemaining(Operation& operation, const Snapshot& snapshot, const Recon
 
 void addToSynced(const Snapshot& snapshot, const Reconciled& done, Extent extent,
                  ServicesSynced& synced) {
-  const auto is_recovery = [](const Drift& one) { return one.is_recovery; };
+  const auto is_from_interruption = [](const Drift& one) { return one.is_from_interruption; };
   for (std::string& line : repairLines(done.repaired)) synced.reconciled.push_back(std::move(line));
   for (const Drift& one : done.repaired)
     if (one.kind == Wrong::kHealth || one.kind == Wrong::kAddress)
@@ -73,7 +73,7 @@ void addToSynced(const Snapshot& snapshot, const Reconciled& done, Extent extent
   if (snapshot.lock != LockStatus::kFree || snapshot.desired.rolling_to.empty() ||
       openKindOf(snapshot.desired) == OpenKind::kCanary)
     return;
-  if (std::ranges::none_of(done.repaired, is_recovery)) {
+  if (std::ranges::none_of(done.repaired, is_from_interruption)) {
     synced.unfinished[snapshot.service] = snapshot.desired.unfinished();
     synced.advice[snapshot.service] =
         withRemedies(openChangeText(snapshot.desired), forOpenChange(factsOf(snapshot)));

@@ -516,11 +516,32 @@ void Fleet::abandonIfSilent(const HostName& host, const Error& why) {
   const auto answer =
       shim->call<protocol::Empty>(protocol::PingRequest{}, Deadline::in(kAnswersAtOnce));
   if (answer || answer.error().code != Code::kUnreachable) return;
-  lock.lock();
-  known_down_.emplace(host, why);
+  abandon(host, *shim, why);
+}
+
+void Fleet::abandonHung(Millis patience) {
+  std::map<HostName, ShimClient*> shims;
+  std::unique_lock lock(mutex_);
+  for (const auto& [host, slot] : slots_)
+    if (slot.done && slot.connection->shim && !known_down_.contains(host))
+      shims[host] = slot.connection->shim.get();
   lock.unlock();
+  for (const auto& [host, shim] : shims)
+    if (const std::optional<Millis> silence = shim->findHang(patience))
+      abandon(host, *shim,
+              {Code::kUnreachable,
+               fmt::format("{}: no answer from the shim for {}, not even to a ping", host,
+                           humanDuration(*silence)),
+               Cause::kShimSilent});
+}
+
+void Fleet::abandon(const HostName& host, ShimClient& shim, const Error& why) {
+  {
+    const std::lock_guard lock(mutex_);
+    known_down_.emplace(host, why);
+  }
   changed_.notify_all();
-  shim->close(why.message);
+  shim.close(why.message);
 }
 
 bool Fleet::isAnyWatched() const {

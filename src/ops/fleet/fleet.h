@@ -74,6 +74,7 @@ class Fleet final : public HostPool {
   void skipKnownDown(std::function<std::map<HostName, Error>()> find);
   bool isWatched() const override;
   void abandonIfSilent(const HostName& host, const Error& why) override;
+  void abandonHung(Millis patience) override;
   // What it was begun with, or raised to.
   Need needOf(const HostName& host);
 
@@ -125,6 +126,7 @@ class Fleet final : public HostPool {
   [[nodiscard]] Result<void> place(const Host& host, HostConnection& connection);
   [[nodiscard]] Result<void> standIn(const Host& host, HostConnection& connection,
                                      const Error& none);
+  void abandon(const HostName& host, ShimClient& shim, const Error& why);
   void tellLateOnes();
   bool isAnyWatched() const;
   void findKnownDownOnce(std::unique_lock<std::mutex>& lock);

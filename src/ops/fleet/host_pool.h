@@ -112,6 +112,9 @@ class HostPool {
   virtual bool isWatched() const { return false; }
   // Unless the host answers at once: fails its requests, and every later await(), with `why`.
   virtual void abandonIfSilent(const HostName& /*host*/, const Error& /*why*/) {}
+  // Call it every second. It pings the shims that owe an answer, and abandons in the same way those
+  // that have answered no ping for `patience`, or that have also missed a request's deadline.
+  virtual void abandonHung(Millis /*patience*/) {}
   // True only the first time for each host, so that an unreachable host is reported once.
   virtual bool isNews(const HostName& host) = 0;
 

@@ -3,12 +3,14 @@
 #include <poll.h>
 #include <sys/eventfd.h>
 
+#include <algorithm>
 #include <array>
 #include <cerrno>
 #include <deque>
 #include <utility>
 
 #include "base/fd.h"
+#include "protocol/session.h"
 
 namespace cctl::ops {
 
@@ -150,7 +152,39 @@ void ShimClient::hold(const Frame& frame, int times) {
   if (std::exchange(paused_, paused) != paused) stream_->pause(paused);
 }
 
+void ShimClient::noteSignOfLife() {
+  awaits_ping_ = false;
+  has_missed_deadline_ = false;
+  is_quiet_ = false;
+}
+
+std::optional<Millis> ShimClient::findHang(Millis patience) {
+  constexpr Millis kPingTakes{5'000};
+  if (const std::lock_guard lock(holding_); paused_) noteSignOfLife();  // its answer is not read
+  bool owes_answer = has_missed_deadline_;
+  {
+    const std::lock_guard lock(mutex_);
+    if (broken_) return std::nullopt;
+    owes_answer |= !waiters_.empty();
+  }
+  const SteadyTime now = std::chrono::steady_clock::now();
+  if (awaits_ping_) {
+    // A long gap between two calls means that this process was suspended, and not the shim.
+    unanswered_ += std::min(std::chrono::duration_cast<Millis>(now - checked_at_), Millis(2'000));
+    checked_at_ = now;
+    const bool is_hung = unanswered_ >= (has_missed_deadline_ ? kPingTakes : patience);
+    return is_hung ? std::optional(unanswered_) : std::nullopt;
+  }
+  if (!is_quiet_.exchange(true) || !owes_answer) return std::nullopt;
+  awaits_ping_ = true;
+  checked_at_ = now;
+  unanswered_ = Millis(0);
+  begin(protocol::encodeRequest(protocol::PingRequest{}), [](const Result<std::string>&) {});
+  return std::nullopt;
+}
+
 void ShimClient::onData(std::string_view bytes) {
+  noteSignOfLife();
   decoder_.feed(bytes);
   for (;;) {
     auto next = decoder_.next();
@@ -188,12 +222,7 @@ void ShimClient::onClose(const Error& error) {
 // Why it hangs up, whatever was asked: a reply to request 0 (PROTOCOL.md).
 void ShimClient::onLastWord(std::string_view payload) {
   const auto reply = protocol::decodeReply<protocol::Empty>(payload);
-  if (!reply && reply.error().code == Code::kRefused) {
-    Error refusal = reply.error().context(host_);
-    // The other refusal is for too many connections.
-    if (reply.error().message.starts_with("uid ")) refusal.cause = Cause::kSshLoginFailed;
-    return breakOff(refusal);
-  }
+  if (!reply && reply.error().code == Code::kRefused) return breakOff(reply.error().context(host_));
   onClose(reply ? Error{Code::kCorrupt, "a reply to nothing"} : reply.error());
 }
 
@@ -248,6 +277,7 @@ Result<std::string> ShimClient::exchange(const std::string& payload, Deadline de
   };
   auto outcome = run();
   remove(id);
+  if (!outcome && outcome.error().cause == Cause::kShimSilent) has_missed_deadline_ = true;
   // The shim may still be at work on it; an error to say so changes nothing any more.
   if (!outcome)
     (void)stream_->write(protocol::encodeFrame(FrameKind::kCancel, id, ""),
@@ -272,6 +302,7 @@ Result<void> ShimClient::Upload::data(std::string_view bytes) {
     const std::string_view part = bytes.substr(0, 64 * 1024);
     CCTL_CHECK(
         client_.send(protocol::encodeFrame(FrameKind::kData, id_, part), deadline_, cancel_));
+    client_.noteSignOfLife();  // on a slow link, a ping waits behind the data
     bytes.remove_prefix(part.size());
   }
   return {};

@@ -1,11 +1,13 @@
 // Requests to one shim, pipelined on one stream (PROTOCOL.md).
 #pragma once
 
+#include <atomic>
 #include <cstdint>
 #include <functional>
 #include <map>
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <string>
 
 #include "base/cancel.h"
@@ -91,6 +93,11 @@ class ShimClient {
   // Fails every request under way and every later one. Not for the link's thread.
   void close(const std::string& why);
 
+  // Call it every second, from one thread. It pings a shim that owes an answer. Returns for how
+  // long that ping has been unanswered, once that exceeds `patience`, or a request has timed out
+  // too.
+  std::optional<Millis> findHang(Millis patience);
+
   const std::string& host() const { return host_; }
   // Why nothing can be asked any more; none: it can.
   std::optional<Error> failure() const;
@@ -107,6 +114,7 @@ class ShimClient {
   [[nodiscard]] Result<void> send(const std::string& frame, Deadline deadline,
                                   const CancelToken* cancel);
   void hold(const protocol::Frame& frame, int times);
+  void noteSignOfLife();
   void onData(std::string_view bytes);
   void onClose(const Error& error);
   void onLastWord(std::string_view payload);
@@ -117,6 +125,14 @@ class ShimClient {
   std::unique_ptr<ssh::Stream> stream_;
   const std::string host_;
   protocol::FrameDecoder decoder_;  // touched by the link's thread only
+
+  // Any sign of life resets these.
+  std::atomic<bool> awaits_ping_ = false;
+  std::atomic<bool> has_missed_deadline_ = false;
+  std::atomic<bool> is_quiet_ = false;  // since the last findHang()
+  // Touched by findHang() only.
+  SteadyTime checked_at_{};
+  Millis unanswered_{0};
 
   std::mutex holding_;  // guards these two
   int64_t held_ = 0;    // bytes that came and were not taken

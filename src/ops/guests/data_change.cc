@@ -39,7 +39,7 @@ Result<void> runUnderGuestLock(Operation& operation, const RunSetting& setting, 
   Lease* const lease = operation.registers.leaseOn(guest);
   if (lease == nullptr)
     return fail(Code::kStalePlan, "it was deployed meanwhile; run the same command again");
-  const Progress progress = execute({operation, *lease, setting, bestEffort()}, plan);
+  const Progress progress = execute({operation, *lease, setting}, plan);
   if (progress.error) return fail(*progress.error);
   if (progress.results.failures.empty()) return {};
   const InstanceFailure& failure = progress.results.failures.front();

@@ -29,7 +29,7 @@ AnswerTally::Addresses publishedAddresses(const Progress& progress,
 AnswerWatch::AnswerWatch(const Execution& run, const Plan& plan, const Progress& progress)
     : run_(run), clock_(run.operation.runtime()) {
   const Manifest& manifest = run.manifest();
-  const bool resumes = run.limits.resumes && !plan.kept.empty() && !manifest.routes.empty() &&
+  const bool resumes = plan.resumes && !plan.kept.empty() && !manifest.routes.empty() &&
                        manifest.upgrade.errors.is_on;
   if (!plan.watches_answers && !resumes) return;
   proxies_ = proxyHostsOf(run.operation.inventory());

@@ -84,7 +84,7 @@ Result<void> checkPastRedirect(const Execution& run, const Running& instance,
   const auto* probe = std::get_if<HttpProbe>(&run.manifest().health.ready);
   const std::string redirect = answer.substr(answer.find(' ') + 1, 3);
   if (probe == nullptr || !probe->statuses.empty() || !redirect.starts_with('3') ||
-      !run.limits.vetoable)
+      !run.policy.is_supervised)
     return {};
   HttpProbe get = *probe;
   get.host = siteNameFor(run.manifest(), *probe);

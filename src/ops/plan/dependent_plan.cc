@@ -61,10 +61,10 @@ bool staysStopped(const Snapshot& snapshot, const Placed& placed) {
          (status == nullptr || !isStartedByHand(*status));
 }
 
-size_t batchSize(const Snapshot& snapshot, const Manifest& manifest, OnChange action) {
+size_t batchSize(const Snapshot& snapshot, const Manifest& manifest, const BatchRule& rule,
+                 OnChange action) {
   const size_t placed = snapshot.desired.placement.size();
-  const auto wanted =
-      static_cast<size_t>(std::max(1, manifest.upgrade.batch.of(static_cast<int>(placed))));
+  const size_t wanted = rule.sizeFor(manifest, placed, UpgradeOrder::kStopFirst);
   if (action == OnChange::kNone) return wanted;
   const size_t all = action == OnChange::kRestart ? countWithClients(snapshot) : placed;
   const size_t least = action == OnChange::kRestart ? leastServing(manifest, true) : 1;
@@ -130,7 +130,8 @@ EndpointStages stagesOfRestart(const Snapshot& snapshot, const DependantChange& 
   for (std::map<InstanceId, size_t> due = change.instances; !due.empty();) {
     for (auto next = due.begin(); next != due.end();) {
       std::vector<InstanceId> batch;
-      for (; next != due.end() && batch.size() < change.batch; ++next) {
+      const size_t size = change.begins_with_one && next == due.begin() ? 1 : change.batch;
+      for (; next != due.end() && batch.size() < size; ++next) {
         batch.push_back(next->first);
         --next->second;
       }

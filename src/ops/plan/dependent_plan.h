@@ -14,7 +14,8 @@ struct FollowProgress {
   std::set<InstanceId> down{};
   std::set<int> cleared{};  // no longer refuse any endpoints
   std::set<int> refusing{};
-  Result<void> result{};  // the failure to report, once the others have followed
+  Result<void> result{};   // the failure to report, once the others have followed
+  bool has_begun = false;  // its first batch is over
 };
 
 // For dry runs: what a change of endpoints comes to for one dependent service.
@@ -23,6 +24,7 @@ struct DependantChange {
   OnChange action = OnChange::kNone;
   size_t batch = 0;                        // instances at once
   std::map<InstanceId, size_t> instances;  // and how often each follows
+  bool begins_with_one = false;            // see BatchRule
 };
 void addForeseen(const std::vector<DependantChange>& more, std::vector<DependantChange>& all);
 
@@ -37,7 +39,8 @@ Placement followersOf(const Snapshot& snapshot, const std::set<int>& returning =
 bool staysStopped(const Snapshot& snapshot, const Placed& placed);
 
 // Of several instances, one is always left alone.
-size_t batchSize(const Snapshot& snapshot, const Manifest& manifest, OnChange action);
+size_t batchSize(const Snapshot& snapshot, const Manifest& manifest, const BatchRule& rule,
+                 OnChange action);
 // Instances that serve come last, once the others are up or it is known that they cannot be.
 std::vector<StaleInstance> takeBatch(std::vector<StaleInstance>& pending, const Desired& desired,
                                      size_t size);

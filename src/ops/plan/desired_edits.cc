@@ -32,6 +32,9 @@ ChangeMark changeMarkOf(const Planned& planned) {
   mark.spec = planned.intent.setting.digest();
   mark.replaced = planned.snapshot.desired.spec_digest;
   mark.ends_at_canary = planned.intent.canary_only.has_value();
+  if (const Desired& before = planned.snapshot.desired;
+      planned.intent.is_recovery && !planned.intent.isRollback())
+    mark.crashed = isUnprovenFix(before) ? before.changes.last->crashed : before.spec_digest;
   return mark;
 }
 
@@ -105,6 +108,8 @@ void commitTargets(const Planned& planned, const PlanOutcome& outcome, Desired& 
   for (const InstanceFailure& one : outcome.failures)
     if (!one.unreachable && desired.targets.behind.contains(one.id.index))
       desired.targets.failed.insert(one.id.index);
+  if (planned.intent.is_recovery && !desired.targets.behind.empty())
+    desired.targets.recovery_keeps = planned.intent.manifest().upgrade.min_serving;
 }
 
 void removePlace(int index, Desired& desired) {
@@ -116,7 +121,7 @@ void removePlace(int index, Desired& desired) {
 // What a rollout changes besides its spec and the hosts of its instances.
 void recordCount(const Intent& intent, Desired& desired) {
   desired.held.insert(intent.stay_stopped.begin(), intent.stay_stopped.end());
-  if (intent.only_adds) desired.scale = intent.scale;
+  if (intent.isAddition()) desired.scale = intent.scale;
 }
 
 // A new place may have been written although the write reported an error.
@@ -159,7 +164,7 @@ void commitPlaces(const Intent& intent, const PlanOutcome& outcome, Desired& des
   }
   for (const int index : intent.released) desired.held.erase(index);
   recordCount(intent, desired);
-  if (intent.only_adds) dropFailedAdditions(intent, outcome, desired);
+  if (intent.isAddition()) dropFailedAdditions(intent, outcome, desired);
   if (intent.isMove()) return;
   desired.scale = intent.scale;
   std::erase_if(desired.placement, [&](const auto& one) { return !placed.contains(one.first); });
@@ -175,7 +180,7 @@ void commitPlaces(const Intent& intent, const PlanOutcome& outcome, Desired& des
 // An instance that failed where it belongs has had its try, so its host is not recorded.
 void commitSkips(const Planned& planned, const PlanOutcome& outcome, Desired& desired) {
   std::set<HostName> missed = outcome.lost;
-  missed.insert(planned.intent.limits.skipped.begin(), planned.intent.limits.skipped.end());
+  missed.insert(planned.intent.skipped.begin(), planned.intent.skipped.end());
   if (!planned.intent.isMove() && missed.empty())
     for (const auto& [host, state] : planned.snapshot.hosts) desired.left_on.erase(host.str());
   for (const InstanceFailure& one : outcome.failures)
@@ -190,16 +195,6 @@ void commitSkips(const Planned& planned, const PlanOutcome& outcome, Desired& de
     if (!old.empty() && old != desired.spec_digest && old != desired.version)
       replaced.insert(replaced.begin(), old);
   replaced.resize(desired.left_on.empty() ? 0 : std::min(replaced.size(), kMostGood));
-}
-
-// A move proves a spec only if all of the service was stopped before.
-bool provesSpec(const Planned& planned, const PlanOutcome& outcome) {
-  const auto blames_host = [&](const InstanceFailure& one) {
-    return one.unreachable || planned.plan.is_recovery || planned.intent.unfit.contains(one.host);
-  };
-  return !outcome.error && (countReady(planned, outcome) > 0 || planned.intent.instances.empty()) &&
-         (!planned.intent.isMove() || planned.snapshot.published.empty()) &&
-         std::ranges::all_of(outcome.failures, blames_host);
 }
 
 void commitRollout(const Planned& planned, const PlanOutcome& outcome, WallTime now,
@@ -219,7 +214,8 @@ void commitRollout(const Planned& planned, const PlanOutcome& outcome, WallTime 
     commitSkips(planned, outcome, desired);
     commitTargets(planned, outcome, desired);
     commitMarks(planned, desired);
-    if (provesSpec(planned, outcome))
+    if (provesSpec(planned, outcome) &&
+        (planned.intent.isRollback() || planned.watchAfterCommit() == Millis(0)))
       recordGood(desired, {desired.version, desired.spec_digest, now});
   } else if (has_ended) {
     restorePlaces(planned, outcome, desired);
@@ -236,6 +232,16 @@ void moveTo(int index, const std::string& host, Desired& desired) {
 
 }  // namespace
 
+// A move proves a spec only if all of the service was stopped before.
+bool provesSpec(const Planned& planned, const PlanOutcome& outcome) {
+  const auto blames_host = [&](const InstanceFailure& one) {
+    return one.unreachable || planned.intent.is_recovery || planned.intent.unfit.contains(one.host);
+  };
+  return !outcome.error && (countReady(planned, outcome) > 0 || planned.intent.instances.empty()) &&
+         (!planned.intent.isMove() || planned.snapshot.published.empty()) &&
+         std::ranges::all_of(outcome.failures, blames_host);
+}
+
 DesiredEdit beginRollout(const Planned& planned, std::string by) {
   return {[&planned, by = std::move(by)](Desired& desired) {
     const Intent& intent = planned.intent;
@@ -243,7 +249,7 @@ DesiredEdit beginRollout(const Planned& planned, std::string by) {
       desired.rolling_to = intent.setting.version.str();
       desired.rolling_by = by;
       desired.canary.clear();
-      desired.rolling_back_to = intent.is_rollback ? intent.setting.digest() : "";
+      desired.rolling_back_to = intent.isRollback() ? intent.setting.digest() : "";
     }
     if (!intent.isMove()) {
       desired.targets.open = openRolloutOf(planned);
@@ -254,7 +260,7 @@ DesiredEdit beginRollout(const Planned& planned, std::string by) {
     desired.changes.restores = std::ranges::any_of(
         intent.handovers, [](const auto& one) { return one.second.restore.has_value(); });
     for (const Placed& one : intent.instances) {
-      if (intent.only_adds)
+      if (intent.isAddition())
         desired.targets.behind.insert(one.instance.index);
       else if (intent.isMove())
         desired.moving[one.instance.index] = one.host.str();
@@ -272,7 +278,7 @@ std::optional<DesiredEdit> commitChange(const Planned& planned, const PlanOutcom
         [&, now](Desired& desired) { commitRollout(planned, outcome, now, desired); }};
   if (intent.action == Action::kStop && !outcome.lost.empty()) return recordSkips(outcome.lost);
   if (intent.action != Action::kRemove || outcome.error) return std::nullopt;
-  std::set<HostName> uncleared(intent.limits.skipped.begin(), intent.limits.skipped.end());
+  std::set<HostName> uncleared(intent.skipped.begin(), intent.skipped.end());
   for (const auto& [host, error] : planned.snapshot.failed) uncleared.insert(host);
   for (const InstanceFailure& one : outcome.failures) uncleared.insert(one.host);
   return keepOnly(std::move(uncleared));

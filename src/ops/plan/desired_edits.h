@@ -33,6 +33,9 @@ DesiredEdit recordRenewals(std::set<int> started, std::set<int> failed);
 DesiredEdit recordAwaitsRestore(bool awaits);
 // Fills in `deployed`. nullopt removes the record.
 DesiredEdit recordTaskRun(std::optional<TaskRun> run);
+// Whether the outcome shows that the spec works. commitChange() records that, unless a new spec is
+// still to be watched.
+bool provesSpec(const Planned& planned, const PlanOutcome& outcome);
 DesiredEdit recordProven(GoodSpec good);
 // These hosts have missed a change, and must catch up when they return.
 DesiredEdit recordSkips(std::set<HostName> hosts);

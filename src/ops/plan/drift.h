@@ -44,9 +44,9 @@ struct Drift {
   bool is_repairable = true;
   std::string problem{};  // its cause, without a command
   Remedies remedies{};
-  std::string repaired{};    // what to report after the repair
-  bool is_recovery = false;  // it remains from an interrupted operation
-  Millis due_in{0};          // until the repair may begin
+  std::string repaired{};  // what to report after the repair
+  bool is_from_interruption = false;
+  Millis due_in{0};  // until the repair may begin
 
   // The following fields are the input of the repair.
   int generation = 0;
@@ -54,18 +54,17 @@ struct Drift {
   Sight because = Sight::kUnknown;
   Held held{};
   bool withdraws = false;
-  bool removes = false;  // the instance from its host, not only one generation
-  bool signals = false;  // of a stale rendering: its process is reloaded or restarted
+  bool removes = false;   // the instance from its host, not only one generation
+  bool is_retry = false;  // of an update that has failed before
+  bool signals = false;   // of a stale rendering: its process is reloaded or restarted
 
   std::string subject() const { return id.index < 0 ? id.service.str() : id.text(); }
   // Whether its repair is reported at once, as a warning.
-  bool isWarning() const { return (is_recovery || !is_repairable) && !repaired.empty(); }
+  bool isWarning() const { return (is_from_interruption || !is_repairable) && !repaired.empty(); }
   // Identifies the drift for as long as it lasts.
   std::string key() const {
     return fmt::format("{} {} {} {}", static_cast<int>(kind), id.index, host, generation);
   }
 };
-
-using StateDifference = Drift;  // the name in engine/dependants.cc
 
 }  // namespace cctl::ops

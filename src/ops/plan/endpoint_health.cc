@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "ops/plan/targets.h"
 #include "ops/serving/status_behind.h"
 #include "ops/serving/withdrawals.h"
 
@@ -145,6 +146,10 @@ std::vector<Drift> findHealthDifferences(const Snapshot& snapshot, const std::se
       found.push_back(switched(endpoint, Sight::kFailing));
     } else if (is_gone) {
       found.push_back(switched(endpoint, sight));
+    } else if (sight == Sight::kReady && snapshot.lock != LockStatus::kLive &&
+               wasPassedByRecovery(snapshot.desired, endpoint.instance.index) &&
+               canSparePassed(snapshot)) {
+      found.push_back(switched(endpoint, Sight::kPassed));
     } else if (withdrawal != nullptr && withdrawal->because != Sight::kReady) {
       found.push_back(switched(endpoint, withdrawal->because, withdrawal->due_in));
     } else {

@@ -127,7 +127,7 @@ void checkStarted(const Facts& facts, const Placed& placed, const InstanceStatus
   if (!was_stopped_by_rollout && !((status.waits || is_unstarted_guest) && belongs_here)) return;
   Drift& start = found.emplace_back(about(Wrong::kNotStarted, placed));
   start.generation = status.generation;
-  start.is_recovery = was_stopped_by_rollout;
+  start.is_from_interruption = was_stopped_by_rollout;
   start.repaired =
       was_stopped_by_rollout
           ? generationText(status, placed.host) +
@@ -141,7 +141,11 @@ void checkSpec(const Facts& facts, const Placed& placed, const InstanceStatus& s
   const bool is_behind = areTargetsKnown(desired) && isBehind(desired, placed.host, status);
   if (!is_behind && (isOpen(facts.desired) || status.version == desired.version)) return;
   Drift& outdated = found.emplace_back(about(Wrong::kOutdated, placed));
-  outdated.is_repairable = missedRollout(facts, placed.host, status) && facts.mayRender();
+  outdated.is_retry =
+      wasPassedByRecovery(desired, status.index) &&
+      (!standingOf(facts.snapshot, placed).hasClients() || canSparePassed(facts.snapshot));
+  outdated.is_repairable =
+      (outdated.is_retry || missedRollout(facts, placed.host, status)) && facts.mayRender();
   outdated.remedies = forOutdatedInstance(factsOf(facts.snapshot), placed.instance.index);
   if (isOpen(desired)) {
     outdated.problem = "has missed the rollout before the waiting canary";
@@ -187,7 +191,7 @@ void checkPublished(const Facts& facts, const Placed& placed, const InstanceStat
                                        status.version, placed.host);
   } else if (isOpen(facts.desired)) {
     if (published != nullptr) return;
-    unpublished.is_recovery = true;
+    unpublished.is_from_interruption = true;
     unpublished.repaired = generationText(status, placed.host) +
                            " is published: an interrupted operation had left it unpublished";
   } else {
@@ -196,7 +200,9 @@ void checkPublished(const Facts& facts, const Placed& placed, const InstanceStat
     const bool serves_elsewhere = published != nullptr &&
                                   snapshot.isReady(published->host, status.index) &&
                                   !facts.wasSkipped(published->host);
-    unpublished.is_repairable = !serves_elsewhere && belongsPublished(facts.desired, status);
+    unpublished.is_repairable =
+        !serves_elsewhere && belongsPublished(facts.desired, status) &&
+        !(wasPassedByRecovery(facts.desired, status.index) && countServing(snapshot) > 0);
     unpublished.repaired =
         placed.instance.text() + " published again: it is ready, and was not in the registry";
   }
@@ -330,13 +336,13 @@ void checkOrphans(const Facts& facts, Differences& found) {
     const std::string which =
         fmt::format("generation {} (version {})", orphan.generation, orphan.version);
     const auto home = facts.desired.placement.find(orphan.id.index);
-    one.is_recovery = facts.isInterrupted();
-    one.is_repairable = one.is_recovery || mayRemove(facts, orphan);
+    one.is_from_interruption = facts.isInterrupted();
+    one.is_repairable = one.is_from_interruption || mayRemove(facts, orphan);
     one.generation = orphan.generation;
     one.removes = orphan.elsewhere;
     one.problem = fmt::format("{} still runs on {}, {}", which, orphan.host, orphan.why());
     one.remedies = remediesOfOrphan(facts, orphan);
-    if (one.is_recovery || !one.is_repairable)
+    if (one.is_from_interruption || !one.is_repairable)
       one.repaired = fmt::format("stopping {} on {}, {}", which, orphan.host, orphan.why());
     else if (home == facts.desired.placement.end())
       one.repaired =
@@ -386,7 +392,7 @@ void checkMoves(const Facts& facts, Differences& found) {
   for (const auto& [index, host] : moves.places) {
     Drift& move = found.emplace_back(
         about(Wrong::kUnrecordedMove, {{facts.snapshot.service, index}, HostName(host)}));
-    move.is_recovery = true;
+    move.is_from_interruption = true;
     for (const Endpoint& arrived : moves.arrived) {
       if (arrived.instance.index != index) continue;
       move.endpoint = arrived;
@@ -401,7 +407,7 @@ void checkRollout(const Snapshot& snapshot, Differences& found) {
   const Desired& desired = snapshot.desired;
   const std::string rollout = "the incomplete rollout of version " + desired.unfinished();
   Drift& one = found.emplace_back(Drift{Wrong::kInterrupted, {snapshot.service, -1}});
-  one.is_recovery = true;
+  one.is_from_interruption = true;
   one.is_repairable = allRunAsDesired(snapshot);
   one.problem = openChangeText(desired);
   one.remedies = forOpenChange(factsOf(snapshot));
@@ -476,7 +482,8 @@ void checkDetails(const Snapshot& snapshot, Differences& found) {
 void checkUnlocked(const Facts& facts, Differences& found) {
   const Snapshot& snapshot = facts.snapshot;
   if (snapshot.lock == LockStatus::kStale)
-    found.push_back({.kind = Wrong::kStaleLock, .id = {snapshot.service, -1}, .is_recovery = true});
+    found.push_back(
+        {.kind = Wrong::kStaleLock, .id = {snapshot.service, -1}, .is_from_interruption = true});
   if (facts.desired.isRetired()) {
     checkRetired(facts, found);
     return checkDetails(snapshot, found);
@@ -504,7 +511,8 @@ std::vector<Drift> findDifferences(const Snapshot& snapshot, const Manifest* man
       !facts.desired.left_on.empty() || !facts.desired.targets.behind.empty();
   for (const Endpoint& one : may_be_behind ? snapshot.published : std::vector<Endpoint>())
     if (const InstanceStatus* status = snapshot.current(one.host, one.instance.index);
-        status != nullptr && missedRollout(facts, one.host, *status))
+        status != nullptr && (missedRollout(facts, one.host, *status) ||
+                              wasPassedByRecovery(facts.desired, status->index)))
       outdated.insert(one.instance.index);
   for (Drift& one : findHealthDifferences(snapshot, outdated)) found.push_back(std::move(one));
   return found;

@@ -72,7 +72,7 @@ Remedies adviseOnFailures(const Planned& planned, const Snapshot& now,
   }
   const bool blames_target = by_host.size() > 1 || findServing(now).empty() ||
                              hostsOf(planned.intent.instances).size() == 1;
-  if (!is_recorded && planned.intent.is_rollback && blames_target)
+  if (!is_recorded && planned.intent.isRollback() && blames_target)
     appendTo(steps, forBadRollbackTarget(factsOf(now, planned.intent.setting.inventory),
                                          planned.intent.setting.version));
   // An instance that was stopped on a suspicion may have the only good host.

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "model/config/unset_keys.h"
+#include "model/plan/first_batch.h"
 #include "ops/plan/find_drift.h"
 #include "ops/plan/handovers.h"
 #include "ops/serving/availability.h"
@@ -41,7 +42,7 @@ Plan planStop(const Snapshot& snapshot, const Intent& intent) {
 }
 
 ServiceState stateBefore(const Snapshot& snapshot, const Intent& intent) {
-  std::set<HostName> silent(intent.limits.skipped.begin(), intent.limits.skipped.end());
+  std::set<HostName> silent(intent.skipped.begin(), intent.skipped.end());
   silent.insert(intent.other_hosts.begin(), intent.other_hosts.end());
   for (const auto& [host, error] : snapshot.failed) silent.insert(host);
   return stateOf(snapshot, silent);
@@ -57,7 +58,8 @@ RestartInput restartInputOf(const Snapshot& snapshot, const Intent& intent,
                      .published_beside = static_cast<int>(
                          countServing(snapshot, instancesOf(selected), Serving::kLapsed)),
                      .before = stateBefore(snapshot, intent),
-                     .batching = batching};
+                     .batching = batching,
+                     .batch = batchRuleOf(intent)};
   for (const auto& [id, host] : selected) {
     const protocol::InstanceStatus* status = snapshot.current(host, id.index);
     ObservedInstance& one =
@@ -141,7 +143,7 @@ Plan planSteps(const Snapshot& snapshot, const Intent& intent, const Batching& b
 bool heedsLapses(const Intent& intent) {
   const Manifest& manifest = intent.manifest();
   return (intent.action == Action::kDeploy || intent.action == Action::kRestart) &&
-         !intent.is_rollback && !intent.members &&
+         !intent.isRollback() && !intent.members &&
          !(setsKey(manifest, "upgrade.observe") && manifest.upgrade.observe == Millis(0));
 }
 
@@ -154,9 +156,7 @@ std::string_view actionName(Action action) {
   return kNames[static_cast<size_t>(action)];
 }
 
-bool Intent::skips(const HostName& host) const {
-  return std::find(limits.skipped.begin(), limits.skipped.end(), host) != limits.skipped.end();
-}
+bool Intent::skips(const HostName& host) const { return std::ranges::count(skipped, host) > 0; }
 
 Placement Intent::withData() const {
   Placement all = reachable();
@@ -197,11 +197,12 @@ PlanInput planInputOf(const Snapshot& snapshot, const Intent& intent) {
       !intent.isMove() && std::ranges::any_of(snapshot.compared, [](const auto& one) {
         return one.current && !one.up_to_date;
       });
-  input.is_known_good = intent.is_rollback;
+  input.is_known_good = intent.isRollback();
   input.before = stateBefore(snapshot, intent);
   input.scale_out = intent.scale_out;
-  input.only_adds = intent.only_adds;
-  input.is_recovery = isRecovery(snapshot, intent);
+  input.only_adds = intent.isAddition();
+  input.is_recovery = intent.is_recovery;
+  if (!intent.isMove()) input.batch = batchRuleOf(intent);
   input.canary_only = intent.canary_only;
   if (input.canary_only && !intent.force && !snapshot.desired.rolling_to.empty())
     for (const ObservedInstance& one : snapshot.compared)
@@ -213,11 +214,18 @@ PlanInput planInputOf(const Snapshot& snapshot, const Intent& intent) {
 bool isRecovery(const Snapshot& snapshot, const Intent& intent) {
   const Manifest& manifest = intent.manifest();
   if (intent.stateful || manifest.stateful || manifest.isGuest() || manifest.isJob() ||
-      intent.canary_only || !intent.limits.roll_back || !intent.handovers.empty() ||
+      intent.canary_only || intent.waivers.no_rollback || !intent.handovers.empty() ||
       std::ranges::any_of(snapshot.generations(), &ObservedInstance::stateful))
     return false;
-  if (intent.action != Action::kDeploy) return intent.only_adds;
-  return intent.is_rollback || stateBefore(snapshot, intent).has_crashed;
+  if (intent.action != Action::kDeploy) return intent.isAddition();
+  return intent.isRollback() || intent.joins_recovery || stateBefore(snapshot, intent).has_crashed;
+}
+
+BatchRule batchRuleOf(const Intent& intent) {
+  const Inventory* inventory = intent.setting.inventory;
+  return {.given = intent.batch,
+          .grows = inventory != nullptr && !intent.stateful &&
+                   mayGrowBatches(intent.manifest(), inventory->templates)};
 }
 
 Plan planChange(const Snapshot& snapshot, const Intent& intent) {
@@ -234,6 +242,7 @@ Plan planChange(const Snapshot& snapshot, const Intent& intent) {
   if (intent.members) plan = forReplicaSet(std::move(plan), *intent.members);
   plan.before = before;
   plan.heeds_lapses = heedsLapses(intent);
+  plan.resumes = intent.resumes;
   if (is_guarded) guardWaves(manifest, findServing(snapshot), plan);
   return plan;
 }
@@ -270,6 +279,15 @@ bool Planned::opensRollout() const {
   const Desired& desired = snapshot.desired;
   return desired.targets.values.value_or(intent.setting.values) != intent.setting.values ||
          (!intent.application.empty() && intent.setting.digest() != desired.spec_digest);
+}
+
+Millis Planned::watchAfterCommit() const {
+  if (intent.action != Action::kDeploy || intent.canary_only) return Millis(0);
+  const bool repeats_fix = !intent.isRollback() && isUnprovenFix(snapshot.desired) &&
+                           snapshot.desired.spec_digest == intent.setting.digest();
+  const bool has_work = !intent.isRollback() || !renewedBy(plan).empty();
+  return repeats_fix || (intent.is_recovery && has_work) ? watchOfRecovery(intent.manifest())
+                                                         : Millis(0);
 }
 
 std::vector<Move> Planned::moves() const {

@@ -3,19 +3,11 @@
 #include <algorithm>
 
 #include "base/append.h"
-#include "base/text.h"
-#include "model/core/node_set.h"
 #include "ops/core/host_errors.h"
 #include "ops/core/snapshot.h"
 
 namespace cctl::ops {
 namespace {
-
-std::string firstFailure(const Results& results, bool unreachable) {
-  for (const InstanceFailure& one : results.failures)
-    if (one.unreachable == unreachable) return one.text();
-  return "";
-}
 
 std::set<InstanceId> withdrawnBefore(const Progress& progress, size_t index) {
   std::set<InstanceId> ids;
@@ -45,44 +37,6 @@ Wave undoWave(Progress& progress, const Step& step, size_t index) {
   return wave;
 }
 
-bool isInterrupt(const Progress& progress) { return progress.error->code == Code::kCancelled; }
-
-// Proxies that cannot be reached may send clients to what earlier waves started.
-bool earlierWavesMustStay(const Progress& progress, const Limits& limits) {
-  return progress.results.views_unreachable && limits.budgeted && progress.wave_start > 0;
-}
-
-std::string undoErrorsText(const Results& results) {
-  std::set<std::string> texts;
-  for (const Error& error : results.undo_errors) texts.insert(error.message);
-  return fmt::format("{}", fmt::join(texts, "; "));
-}
-
-Error errorAfterUndo(const Progress& progress, const Limits& limits) {
-  const Error& cause = *progress.error;
-  if (!progress.is_undoable) return cause;
-  if (progress.lock_lost)
-    return {Code::kPartial, cause.code == Code::kLocked
-                                ? progress.lock_lost->message
-                                : cause.message + "; " + progress.lock_lost->message};
-  if (std::string why = undoErrorsText(progress.results); !why.empty()) {
-    if (const size_t at = why.find(cause.message); at != std::string::npos)
-      why.replace(at, cause.message.size(), "for the same reason");
-    return {Code::kPartial, fmt::format("{}\nthe rollback failed: {}", cause.message, why)};
-  }
-  if (const std::set<InstanceId>& kept = progress.results.repaired; !kept.empty())
-    return {isInterrupt(progress) ? Code::kCancelled : Code::kPartial,
-            fmt::format("{}\n{} did not serve before, and {} the change", cause.message,
-                        foldNames(kept), kept.size() == 1 ? "keeps" : "keep")};
-  if (earlierWavesMustStay(progress, limits) && !isInterrupt(progress))
-    return {Code::kPartial,
-            cause.message +
-                "\nthe earlier batches stay, because those proxies may send clients to them"};
-  if (progress.results.is_marked && undoesEverything(progress, limits))
-    return {Code::kPartial, cause.message + "\nthe request may be recorded; run it again"};
-  return undoesEverything(progress, limits) ? Error{Code::kRolledBack, cause.message} : cause;
-}
-
 }  // namespace
 
 InstanceFailure failureOf(const InstanceId& id, const HostName& host, const Error& error) {
@@ -93,14 +47,6 @@ InstanceFailure failureOf(const InstanceId& id, const HostName& host, const Erro
 InstanceFailure failureOf(const Placed& where, const protocol::StartReply& reply) {
   return {where.instance, where.host, reply.problem,   reply.health_answer,
           reply.exit,     false,      reply.port_taken};
-}
-
-Limits bestEffort() {
-  return {.most_unreachable = SIZE_MAX,
-          .tolerates_stale_views = true,
-          .budgeted = false,
-          .roll_back = false,
-          .vetoable = false};
 }
 
 std::set<InstanceId> Progress::failed() const {
@@ -131,6 +77,7 @@ void advance(Progress& progress, StepResult step) {
   for (const InstanceId& id : step.ended) all.started.erase(id);
   all.previous_configs.merge(more.previous_configs);
   all.down.merge(more.down);
+  all.stopped.merge(more.stopped);
   all.pinned.merge(more.pinned);
   appendTo(all.signalled, more.signalled);
   appendTo(all.failures, more.failures);
@@ -150,39 +97,6 @@ void advance(Progress& progress, StepResult step) {
   for (Step& done : progress.done) done = without(done, committed);
   for (auto& [wave, old] : progress.replaced)
     std::erase_if(old, [&](const OldGeneration& one) { return committed.contains(one.id); });
-}
-
-std::optional<Error> spentBudget(const Progress& progress, const Limits& limits,
-                                 const Upgrade& upgrade) {
-  const std::vector<InstanceFailure>& failures = progress.results.failures;
-  const auto unhealthy = static_cast<size_t>(
-      std::ranges::count_if(failures, [](const auto& one) { return !one.unreachable; }));
-  const auto most_failures = limits.budgeted ? static_cast<size_t>(upgrade.max_failures) : 0;
-  if (unhealthy > most_failures) {
-    std::string text = firstFailure(progress.results, false);
-    if (most_failures > 0)
-      text += fmt::format("; {} failed, and upgrade.max_failures is {}",
-                          counted(unhealthy, "instance"), most_failures);
-    return Error{Code::kFailed, text};
-  }
-  const std::set<HostName> lost = progress.lostHosts();
-  const size_t unreachable = lost.size() + limits.skipped.size();
-  if (lost.empty() || unreachable <= limits.most_unreachable) return std::nullopt;
-  std::string text = firstFailure(progress.results, true);
-  if (text.empty()) text = fmt::format("{} cannot be reached", *lost.begin());
-  if (limits.budgeted && upgrade.max_unreachable > 0)
-    text += fmt::format("; {} unreachable, and upgrade.max_unreachable is {}",
-                        counted(unreachable, "host"), upgrade.max_unreachable);
-  return Error{Code::kFailed, text};
-}
-
-bool undoesEverything(const Progress& progress, const Limits& limits) {
-  return !isInterrupt(progress) && limits.roll_back && !earlierWavesMustStay(progress, limits);
-}
-
-// A move has no budgets: it is done or not.
-size_t undoFrom(const Progress& progress, const Limits& limits) {
-  return undoesEverything(progress, limits) || !limits.budgeted ? 0 : progress.wave_start;
 }
 
 Plan planUndo(Progress& progress, size_t from) {
@@ -226,30 +140,6 @@ bool PlanOutcome::failedAt(const Placed& place) const {
   return std::ranges::any_of(failures, [&](const InstanceFailure& one) {
     return one.id == place.instance && one.host == place.host;
   });
-}
-
-PlanOutcome outcomeOf(const Progress& progress, const Limits& limits) {
-  const Results& results = progress.results;
-  PlanOutcome outcome{progress.spent, results.failures, progress.lostHosts(), results};
-  appendTo(outcome.failures, results.late_failures);
-  if (!progress.error) {
-    outcome.went_through = !progress.spent;
-    if (!results.undo_errors.empty() && !(limits.recovery && outcome.went_through))
-      outcome.error = Error{Code::kPartial, undoErrorsText(results)};
-    return outcome;
-  }
-  outcome.error = errorAfterUndo(progress, limits);
-  outcome.ended_as_before = progress.is_undoable && outcome.error->code == Code::kCancelled &&
-                            undoFrom(progress, limits) == 0 && results.repaired.empty();
-  if (results.handed_over.empty()) return outcome;
-  std::vector<std::string> moves;
-  for (const Move& move : results.handed_over)
-    moves.push_back(fmt::format("{} to {}", move.id, move.to));
-  outcome.error =
-      Error{Code::kPartial,
-            fmt::format("{}\nthe move of {} is not undone; run the same command again to finish",
-                        outcome.error->message, fmt::join(moves, ", "))};
-  return outcome;
 }
 
 }  // namespace cctl::ops

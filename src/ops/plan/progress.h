@@ -1,4 +1,4 @@
-// How far a plan has come, as a value, and what follows from that: what to undo, and the outcome.
+// How far a plan has come, as a value, and the steps that undo it.
 #pragma once
 
 #include <map>
@@ -46,29 +46,6 @@ struct Running {
   bool is_watched = false;  // see Wave::watched; an exit with status 0 is then no failure
 };
 
-// What a recovery needs to tell a bad host from a bad program; see recovery_budget.h.
-struct RecoveryBudget {
-  std::set<InstanceId> renewed{};     // by this plan
-  std::set<HostName> proven_hosts{};  // the target served there before the plan
-  bool may_fail_wholly = false;       // it has one host, and its application has others
-};
-
-// What a plan may tolerate, and what it does about the rest.
-struct Limits {
-  std::vector<HostName> skipped{};  // unreachable from the start
-  size_t most_unreachable = 0;      // hosts, those included
-  bool tolerates_stale_views = false;
-  bool budgeted = true;  // false: no instance may fail, whatever `upgrade` allows
-  // False: a failed instance is rolled back alone, its wave is finished, and the plan ends there.
-  bool roll_back = true;
-  bool vetoable = true;      // by a dependent service that fails with the new endpoints
-  bool resumes = false;      // an interrupted rollout, whose instances must be observed too
-  bool is_rollback = false;  // the instances that it replaces may hang
-  std::optional<RecoveryBudget> recovery{};  // takes the place of the budgets of `upgrade`
-};
-// For steps that are carried out as far as possible, and that nothing can veto.
-Limits bestEffort();
-
 // What steps have done.
 struct Results {
   std::map<InstanceId, Running> started{};
@@ -80,6 +57,7 @@ struct Results {
   Placement relocated{};  // new places that may have been recorded
   std::vector<Move> handed_over{};
   std::vector<InstanceId> ended_runs{};  // jobs whose run was stopped before it had finished
+  std::set<InstanceId> stopped{};        // their hosts have confirmed the stop of the old process
   std::set<InstanceId> down{};           // no generation that clients knew runs
   std::set<InstanceId> pinned{};         // new generations that stay, because clients may use them
   std::set<InstanceId> repaired{};       // those of `pinned` that serve, and were down before
@@ -107,6 +85,10 @@ struct Progress {
   std::set<std::string> answering_ports;  // by name
   std::set<InstanceId> first_there;
   Placement to_start;  // by this plan, and by those that succeed or fail with it
+  // What a recovery needs to tell a bad host from a bad program.
+  std::set<InstanceId> renewed;     // by this plan
+  std::set<HostName> proven_hosts;  // the target served there before the plan
+  bool may_fail_wholly = false;     // it has one host, and its application has others
 
   std::vector<Step> done;  // includes a step that failed half-way
   size_t wave_start = 0;   // the index in `done` of the current wave's first step
@@ -119,7 +101,7 @@ struct Progress {
   Results results;
 
   std::optional<Error> error;      // ended the plan early
-  std::optional<Error> spent;      // it ends without a rollback, as the limits or its peers demand
+  std::optional<Error> spent;      // it ends without a rollback, as its policy or its peers demand
   std::optional<Error> lock_lost;  // so nothing could be undone
   bool is_undoable =
       true;  // false: the error came before the first wave, or from a degraded replica set
@@ -130,13 +112,7 @@ struct Progress {
 
 void beginWave(Progress& progress, const Wave& wave);
 void advance(Progress& progress, StepResult step);
-// The error, if more instances or hosts have failed than the limits allow.
-std::optional<Error> spentBudget(const Progress& progress, const Limits& limits,
-                                 const Upgrade& upgrade);
 
-// After an error: the index in `done` from which steps are undone.
-size_t undoFrom(const Progress& progress, const Limits& limits);
-bool undoesEverything(const Progress& progress, const Limits& limits);
 // These take the steps out of `progress`, and return one wave for each, last step first.
 Plan planUndo(Progress& progress, size_t from);
 Plan planUndoAlone(Progress& progress, const std::set<InstanceId>& ids);
@@ -144,7 +120,7 @@ Plan planUndoAlone(Progress& progress, const std::set<InstanceId>& ids);
 struct PlanOutcome {
   // kRolledBack: all is as before. kPartial: not everything could be undone. kCancelled: the
   // current wave was undone, or every wave of a plan without budgets. kFailed: it ended without a
-  // rollback, as the limits ask.
+  // rollback, as the policy asks.
   std::optional<Error> error;
   std::vector<InstanceFailure> failures;
   std::set<HostName> lost;
@@ -152,9 +128,9 @@ struct PlanOutcome {
   bool went_through = false;     // every wave ran, whatever `error` says
   bool ended_as_before = false;  // interrupted in its first wave, which was undone
   bool unrecorded = false;       // it went through, but `error` kept it from being committed
+  bool ended_in_watch = false;   // it is committed, and `error` is that of the watch afterwards
 
   bool failedAt(const Placed& place) const;
 };
-PlanOutcome outcomeOf(const Progress& progress, const Limits& limits);
 
 }  // namespace cctl::ops

@@ -93,7 +93,8 @@ std::vector<Drift> dueRepairs(const std::vector<Drift>& differences, const Repai
   for (const Drift& one : differences) {
     const bool is_confirmed = one.kind == Wrong::kOrphan && (scope.confirmed.contains(one.id) ||
                                                              one.host == scope.confirmed_host);
-    const bool is_in_scope = scope.kinds.contains(one.kind) && (scope.recovers || !one.is_recovery);
+    const bool is_in_scope =
+        scope.kinds.contains(one.kind) && (scope.recovers || !one.is_from_interruption);
     if ((is_confirmed || (is_in_scope && one.is_repairable)) && one.due_in == Millis(0) &&
         !attempted.contains(one.key()))
       due.push_back(one);

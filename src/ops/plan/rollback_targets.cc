@@ -49,7 +49,7 @@ ChangeMark markOfRollout(std::span<const Planned> parts, const std::map<ServiceN
                          const ChangeRecord& command) {
   for (const Planned& part : parts)
     if (ChangeMark open = changeInEffect(part.snapshot.desired);
-        open.order > 0 && open.isRollback() == part.intent.is_rollback &&
+        open.order > 0 && open.isRollback() == part.intent.isRollback() &&
         std::ranges::all_of(parts,
                             [&](const Planned& one) {
                               const ChangeMark own = changeInEffect(one.snapshot.desired);
@@ -67,7 +67,7 @@ ChangeMark markOfRollout(std::span<const Planned> parts, const std::map<ServiceN
     processes.push_back(&all.at(name));
     mark.order = std::max(mark.order, changeInEffect(all.at(name)).order + 1);
   }
-  if (first.is_rollback) mark.undoes = changeToUndo(lastChanged(processes));
+  if (first.isRollback()) mark.undoes = changeToUndo(lastChanged(processes));
   return mark;
 }
 
@@ -97,6 +97,10 @@ Result<GoodSpec> chooseGood(const ProcessHistory& process, const std::optional<V
     return !process.is_unfinished &&
            (good.spec == desired.spec_digest || process.same.contains(good.spec));
   });
+  // A failed fix goes together with the spec that it was to fix.
+  if (!version && process.resumed.empty() && isUnprovenFix(desired) && fitting.size() > 1)
+    std::erase_if(fitting,
+                  [&](const GoodSpec& good) { return good.spec == desired.changes.last->crashed; });
   if (const auto& last = desired.changes.last; last && !version && !process.is_unfinished)
     if (const auto replaced = std::ranges::find(fitting, last->replaced, &GoodSpec::spec);
         replaced != fitting.end())

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "ops/serving/serving.h"
+
 namespace cctl::ops {
 namespace {
 
@@ -40,6 +42,19 @@ bool isBehind(const Desired& desired, const HostName& host,
   if (!desired.targets.values)
     return desired.left_on.contains(host.str()) && hasReplacedSpec(desired, status);
   return desired.targets.behind.contains(status.index) && !isCanary(desired, status.index);
+}
+
+bool wasPassedByRecovery(const Desired& desired, int index) {
+  return desired.targets.recovery_keeps && !isOpen(desired) &&
+         desired.targets.failed.contains(index);
+}
+
+bool canSparePassed(const Snapshot& snapshot) {
+  const TargetRecord& targets = snapshot.desired.targets;
+  std::set<InstanceId> serving = findServing(snapshot);
+  for (const int index : targets.behind) serving.erase({snapshot.service, index});
+  return !serving.empty() && 2 * serving.size() >= countWanted(snapshot) &&
+         std::ssize(serving) >= targets.recovery_keeps.value_or(0);
 }
 
 bool awaitsFirstStart(const Desired& desired, int index) {

@@ -16,6 +16,12 @@ std::string stagedRevision(const Desired& desired);
 
 // Whether a rollout has passed over this generation.
 bool isBehind(const Desired& desired, const HostName& host, const protocol::InstanceStatus& status);
+// Whether a recovery has tried to replace this instance, and has gone on without it. It still runs
+// what the operator wanted to get rid of.
+bool wasPassedByRecovery(const Desired& desired, int index);
+// Whether such an instance may lose its clients: half of the instances, and `upgrade.min_serving`,
+// serve the deployed spec.
+bool canSparePassed(const Snapshot& snapshot);
 // Whether `scale` has placed the instance, and not started it yet.
 bool awaitsFirstStart(const Desired& desired, int index);
 // Whether a start must make a new generation. `status` is the current one, and may be null.

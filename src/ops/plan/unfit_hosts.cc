@@ -4,17 +4,14 @@
 
 namespace cctl::ops {
 
-bool mayLeaveOut(const Error& why, bool is_recovery, bool skips_unfit) {
-  if (why.code == Code::kCancelled || why.code == Code::kUnreachable) return false;
-  const bool is_refusal = why.code == Code::kRefused || why.code == Code::kBadInput;
-  return is_recovery || (skips_unfit && !is_refusal);
-}
-
-Result<void> checkMayLeaveOut(const Planned& planned) {
-  for (const auto& [host, why] : planned.intent.unfit)
-    if (!mayLeaveOut(why, planned.plan.is_recovery, planned.intent.skips_unfit))
-      return fail(why.code, "{} was not changed: {}\n{}", planned.intent.service(), why.message,
-                  kAdviceOnUnfitHost);
+Result<void> checkUnfitHosts(const Planned& planned) {
+  const Intent& intent = planned.intent;
+  for (const auto& [host, why] : intent.unfit) {
+    const Error refusal{why.code,
+                        fmt::format("{} was not changed: {}", intent.service(), why.message)};
+    CCTL_CHECK(hostsToSkip(intent.policy(),
+                           {.errors = {{host, why}}, .refusal = refusal, .has_other_host = true}));
+  }
   return {};
 }
 
@@ -24,7 +21,7 @@ std::vector<HostName> hostsToChange(const Planned& planned) {
 
 // Additions need none, because `scale` places them again.
 bool hasOtherHost(const Intent& intent, const Desired& desired, const HostErrors& unfit) {
-  return intent.only_adds || std::ranges::any_of(intent.reachable(), [&](const Placed& one) {
+  return intent.isAddition() || std::ranges::any_of(intent.reachable(), [&](const Placed& one) {
            return !unfit.contains(one.host) && !isStopped(desired, one.instance.index);
          });
 }

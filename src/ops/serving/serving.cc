@@ -76,7 +76,9 @@ size_t countWanted(const Snapshot& snapshot) {
 }
 
 std::string whyNotServing(const Snapshot& snapshot, const Placed& placed) {
-  const std::string_view text = standingText(standingOf(snapshot, placed));
+  const Standing standing = standingOf(snapshot, placed);
+  const bool is_unasked = standing.isWanted() && snapshot.unasked.contains(placed.host);
+  const std::string_view text = is_unasked ? "is withdrawn" : standingText(standing);
   return fmt::format("{} on {} {}", placed.instance, placed.host,
                      text.empty() ? "is about to stop" : text);
 }

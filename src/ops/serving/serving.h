@@ -43,6 +43,7 @@ enum class Sight {
   // For a ready process; see withdrawals.h.
   kLapsed,
   kRestartDue,
+  kPassed,  // a recovery could not replace it; see plan/targets.h
 };
 
 // Whether the process has crashed, cannot start, is late or fails its liveness check.

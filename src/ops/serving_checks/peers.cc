@@ -23,7 +23,7 @@ Operation liveCopyOf(const Operation& operation) {
 
 std::set<HostName> givenUpBy(const Execution& run, const Progress& progress) {
   std::set<HostName> hosts = progress.lostHosts();
-  hosts.insert(run.limits.skipped.begin(), run.limits.skipped.end());
+  hosts.insert(run.skipped.begin(), run.skipped.end());
   hosts.insert(run.operation.deaf.begin(), run.operation.deaf.end());
   return hosts;
 }
@@ -43,6 +43,13 @@ void addReports(Operation& operation, const std::set<HostName>& hosts, Snapshot&
       snapshot.failed.emplace(host, report.error());
 }
 
+Result<protocol::ReachReply> tryToReach(Operation& operation, const HostName& witness,
+                                        const Endpoint& endpoint) {
+  protocol::ReachRequest request{endpoint.address, {}};
+  for (const auto& [name, port] : endpoint.ports) request.ports.push_back(port);
+  return askHost<protocol::ReachReply>(operation.fleet, witness, request);
+}
+
 std::set<InstanceId> findReached(Operation& operation, const Snapshot& snapshot) {
   std::vector<Replica> unknown = replicasOf(snapshot);
   std::erase_if(unknown, [&](const Replica& one) {
@@ -51,10 +58,7 @@ std::set<InstanceId> findReached(Operation& operation, const Snapshot& snapshot)
   });
   const auto replies =
       forEachOf<protocol::ReachReply>(operation.fleet, unknown, [&](const Replica& one) {
-        protocol::ReachRequest request{one.endpoint->address, {}};
-        for (const auto& [name, port] : one.endpoint->ports) request.ports.push_back(port);
-        return askHost<protocol::ReachReply>(operation.fleet, snapshot.hosts.begin()->first,
-                                             request);
+        return tryToReach(operation, snapshot.hosts.begin()->first, *one.endpoint);
       });
   std::set<InstanceId> reached;
   for (size_t i = 0; i < unknown.size(); ++i)
@@ -75,8 +79,12 @@ ObservedPeers askAllPeers(Operation& operation, Snapshot snapshot,
 }
 
 // Whether the instance's process could answer clients. Its endpoint is ignored, because it may be
-// withdrawn already.
-bool couldServe(const Snapshot& snapshot, const InstanceId& id) {
+// withdrawn already. If no host has answered, nothing speaks against a published one.
+bool couldServe(const ObservedPeers& peers, const InstanceId& id) {
+  const Snapshot& snapshot = peers.snapshot;
+  if (peers.serving.contains(id)) return true;
+  if (snapshot.hosts.empty())
+    return servingOf(snapshot.endpointOf(id.index), nullptr) != Serving::kOut;
   return std::ranges::any_of(snapshot.generations(), [&](const ObservedInstance& one) {
     return one.id == id && one.turn() != StopTurn::kBroken;
   });
@@ -154,16 +162,34 @@ Result<std::optional<Shortfall>> askPeers(const Execution& run,
   Dip dip{{}, peers.serving};
   for (const InstanceId& id : leaving) {
     dip.left.erase(id);
-    if (couldServe(peers.snapshot, id)) dip.stopped.push_back(id);
+    if (couldServe(peers, id)) dip.stopped.push_back(id);
   }
   return findShortfall(peers.snapshot, run.manifest(), dip, keeps, progress.failed());
+}
+
+bool mayStillServe(const Execution& run, const InstanceId& id, const Progress& progress) {
+  const auto endpoint = std::ranges::find(progress.published, id, &Endpoint::instance);
+  if (endpoint == progress.published.end() || !progress.before.serving.contains(id) ||
+      progress.results.stopped.contains(id) || progress.results.down.contains(id) ||
+      findKnownDown(run.operation.registers).contains(endpoint->host))
+    return false;
+  std::set<HostName> witnesses = progress.proven_hosts;
+  for (const HostName& host : run.operation.inventory().registry_hosts) witnesses.insert(host);
+  for (const Endpoint& one : progress.published) witnesses.insert(one.host);
+  for (const HostName& host : givenUpBy(run, progress)) witnesses.erase(host);
+  witnesses.erase(endpoint->host);
+  if (endpoint->ports.empty()) return true;
+  for (const HostName& witness : witnesses)
+    if (const auto reply = tryToReach(run.operation, witness, *endpoint))
+      return !reply->answering.empty();
+  return true;
 }
 
 // Hosts that the command has skipped do not count, because they were down before.
 bool awaitsFailover(const Execution& run, const Progress& progress) {
   const auto down = findKnownDown(run.operation.registers);
   return std::ranges::any_of(progress.published, [&](const Endpoint& one) {
-    return down.contains(one.host) && std::ranges::count(run.limits.skipped, one.host) == 0;
+    return down.contains(one.host) && std::ranges::count(run.skipped, one.host) == 0;
   });
 }
 
@@ -173,18 +199,18 @@ Result<void> requireMinServing(Operation& operation, const Planned& planned, Pat
   const auto stops_any = [](const Wave& wave) { return !takenDownBy(wave).empty(); };
   if (intent.manifest().upgrade.min_serving > 0 &&
       std::ranges::any_of(planned.plan.waves, stops_any))
-    CCTL_CHECK(awaitEnoughServing(operation, intent.manifest(), intent.limits.skipped, patience,
+    CCTL_CHECK(awaitEnoughServing(operation, intent.manifest(), intent.skipped, patience,
                                   [&](const auto& serving) {
                                     return findDeepestDip(planned.plan, serving).value_or(Dip());
                                   }));
   CCTL_TRY(const std::vector<const Manifest*> dependents, findGuardedRestarts(operation, planned));
   for (const Manifest* manifest : dependents)
-    CCTL_CHECK(awaitEnoughServing(operation, *manifest, intent.limits.skipped, patience,
-                                  [](const std::set<InstanceId>& serving) {
-                                    return serving.empty() ? Dip()
-                                                           : dipOf({*serving.begin()}, serving,
-                                                                   "for `on_change`, restarting");
-                                  }));
+    CCTL_CHECK(awaitEnoughServing(
+        operation, *manifest, intent.skipped, patience, [](const std::set<InstanceId>& serving) {
+          return serving.empty()
+                     ? Dip()
+                     : dipOf({*serving.begin()}, serving, "for `on_change`, restarting");
+        }));
   return {};
 }
 

@@ -41,6 +41,11 @@ struct ObservedPeers {
                                                         const std::vector<InstanceId>& leaving,
                                                         size_t keeps, const Progress& progress);
 
+// For an instance whose host the plan has lost: whether the process that had its clients before the
+// plan may still have them. It may unless it was stopped, the leader calls its host down, or
+// another host cannot connect to it.
+bool mayStillServe(const Execution& run, const InstanceId& id, const Progress& progress);
+
 // Whether the master has found a host of the service to be down since the plan began.
 bool awaitsFailover(const Execution& run, const Progress& progress);
 

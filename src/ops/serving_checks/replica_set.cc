@@ -102,7 +102,7 @@ Result<std::set<InstanceId>> awaitTurn(const Execution& run, std::vector<Wave>& 
   if (operation.allows_degraded) CCTL_CHECK(orderOrJoin(operation, run.service(), waves, next));
   const Millis timeout = run.manifest().health.start_timeout;
   const Timer end(operation.runtime(),
-                  run.limits.vetoable ? timeout : std::min(timeout, kRepairAwaitsMembers));
+                  run.policy.is_supervised ? timeout : std::min(timeout, kRepairAwaitsMembers));
   for (std::string reported;;) {
     CCTL_TRY(const Members members, observeWithElectors(operation, run.manifest()));
     chooseNextWave(waves, next, members);
@@ -112,7 +112,7 @@ Result<std::set<InstanceId>> awaitTurn(const Execution& run, std::vector<Wave>& 
       return readyStandbys(members);
     }
     if (end.passed())
-      return fail(run.limits.vetoable ? Code::kPartial : Code::kFailed,
+      return fail(run.policy.is_supervised ? Code::kPartial : Code::kFailed,
                   "{}; repeat the command once all members are ready, or add --allow-degraded",
                   why);
     if (std::exchange(reported, why) != why) operation.events.phase("waiting: " + why);
@@ -131,7 +131,7 @@ void chooseNextUndo(const Execution& run, std::vector<Wave>& waves, size_t next)
 
 Result<void> observeStandbys(const Execution& run, const Wave& wave, const Progress& progress) {
   Operation& operation = run.operation;
-  if (progress.standbys.empty() || !run.limits.vetoable || !changesSettings(wave)) return {};
+  if (progress.standbys.empty() || !run.policy.is_supervised || !changesSettings(wave)) return {};
   std::set<InstanceId> were_ready = progress.standbys;
   for (const auto& [id, running] : progress.results.started) were_ready.insert(id);
   const Timer least(operation.runtime(), kLapseShowsWithin);

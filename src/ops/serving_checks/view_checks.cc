@@ -22,11 +22,10 @@ StaleViews unreachableViews(Operation& operation, const ServiceName& service) {
   return found;
 }
 
-Result<void> tolerateStaleViews(Operation& operation, const Limits& limits, std::set<HostName> lost,
+Result<void> tolerateStaleViews(Operation& operation, size_t most_lost, std::set<HostName> lost,
                                 const StaleViews& stale) {
-  lost.insert(limits.skipped.begin(), limits.skipped.end());
   for (const auto& [host, why] : stale) lost.insert(host);
-  if (stale.empty() || limits.tolerates_stale_views || lost.size() <= limits.most_unreachable) {
+  if (stale.empty() || lost.size() <= most_lost) {
     for (const auto& [host, why] : stale)
       if (operation.deaf.contains(host) || !operation.fleet.await(host))
         warnOfUnreachable(operation, host, why);
@@ -50,16 +49,19 @@ Result<void> tolerateStaleViews(Operation& operation, const Limits& limits, std:
 }
 
 Result<void> checkViewsFor(Operation& operation, const Planned& planned) {
-  const ServiceName& service = planned.intent.service();
+  const Intent& intent = planned.intent;
+  const ServiceName& service = intent.service();
+  const bool is_waived = intent.policy().tolerates_stale_views;
   if (planned.plan.strays.empty() && itemsOf<DrainStep>(planned.plan).empty()) return {};
   StaleViews stale = brokenViews(operation, service, operation.cancel);
   const Code code = stale.empty() ? Code::kUnreachable : Code::kFailed;
   stale.merge(unreachableViews(operation, service));
   if (const Result<void> tolerated =
-          tolerateStaleViews(operation, planned.intent.limits, {}, stale);
+          tolerateStaleViews(operation, is_waived ? kAnyNumber : intent.mostUnreachable(),
+                             {intent.skipped.begin(), intent.skipped.end()}, stale);
       !tolerated)
     return fail(code, "{}: nothing was changed: {}", service, tolerated.error().message);
-  if (planned.intent.limits.tolerates_stale_views) return {};
+  if (is_waived) return {};
   CCTL_TRY(const Placement stranded, findStrandedClients(operation, planned));
   if (stranded.empty()) return {};
   return fail(Code::kUnreachable,

@@ -15,9 +15,9 @@ using StaleViews = std::map<HostName, std::string>;  // with the reason
 // The hosts that have a view of the service and cannot be reached.
 StaleViews unreachableViews(Operation& operation, const ServiceName& service);
 
-// kFailed if the hosts with stale views, together with the `lost` ones, exceed the limits.
+// kFailed if the hosts with stale views, together with the `lost` ones, exceed `most_lost`.
 // Otherwise each is a warning.
-[[nodiscard]] Result<void> tolerateStaleViews(Operation& operation, const Limits& limits,
+[[nodiscard]] Result<void> tolerateStaleViews(Operation& operation, size_t most_lost,
                                               std::set<HostName> lost, const StaleViews& stale);
 
 // The same before anything is changed, for the views that would be stale during the plan, and

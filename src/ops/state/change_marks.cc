@@ -7,10 +7,12 @@ namespace {
 
 Json encodeChangeMark(const std::optional<ChangeMark>& mark) {
   if (!mark) return {};
-  return {{"id", mark->id},         {"order", mark->order},
-          {"by", mark->by},         {"at", formatTime(mark->at)},
-          {"spec", mark->spec},     {"replaced", mark->replaced},
-          {"undoes", mark->undoes}, {"ends_at_canary", mark->ends_at_canary}};
+  Json json{{"id", mark->id},         {"order", mark->order},
+            {"by", mark->by},         {"at", formatTime(mark->at)},
+            {"spec", mark->spec},     {"replaced", mark->replaced},
+            {"undoes", mark->undoes}, {"ends_at_canary", mark->ends_at_canary}};
+  if (!mark->crashed.empty()) json["crashed"] = mark->crashed;
+  return json;
 }
 
 std::optional<ChangeMark> decodeChangeMark(const Json& json) {
@@ -22,7 +24,8 @@ std::optional<ChangeMark> decodeChangeMark(const Json& json) {
                     .spec = json.at("spec"),
                     .replaced = json.at("replaced"),
                     .undoes = json.at("undoes"),
-                    .ends_at_canary = json.at("ends_at_canary")};
+                    .ends_at_canary = json.at("ends_at_canary"),
+                    .crashed = json.value("crashed", "")};
 }
 
 }  // namespace

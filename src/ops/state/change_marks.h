@@ -23,6 +23,7 @@ struct ChangeMark {
   std::string replaced{};  // the digest that was deployed before
   std::string undoes{};    // of a rollback: the ID of that change
   bool ends_at_canary = false;
+  std::string crashed{};  // of a deploy during an outage: the digest whose instances had crashed
 
   bool isRollback() const { return !undoes.empty(); }
 };

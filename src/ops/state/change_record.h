@@ -24,6 +24,8 @@ struct ChangeRecord {
   std::vector<std::string> signed_by;  // who signed the release that it brings
   // Only a lock stores it. An `apply` that names a version has the action "deploy".
   bool is_of_apply = false;
+  // Only a lock stores it. A recovery has committed its change, and now watches it.
+  bool is_watching = false;
 
   bool operator==(const ChangeRecord&) const = default;
 

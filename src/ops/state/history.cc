@@ -55,6 +55,7 @@ Json coveredJson(const HistoryEntry& entry) {
   json["detail"] = entry.end.detail;
   json["recorded_by"] = entry.recorded_by;
   json["previous"] = entry.previous;
+  if (entry.is_ended_by_rollback) json["ended_by_rollback"] = true;
   const Json unknown = parseJson(entry.unknown_fields.text).value_or(Json());
   if (unknown.is_object()) json.update(unknown);
   return json;
@@ -72,6 +73,7 @@ HistoryEntry entryFrom(const Json& json) {
   entry.recorded_by = json.at("recorded_by");
   entry.previous = json.at("previous");
   entry.digest = json.at("digest");
+  entry.is_ended_by_rollback = json.value("ended_by_rollback", false);
   const Json known = coveredJson(entry);
   Json unknown;
   for (const auto& [key, value] : json.items())

@@ -25,9 +25,10 @@ struct HistoryEntry {
   ChangeEnd end;
   // Who wrote it, where that is not who did it: the successor of one that was interrupted.
   std::string recorded_by{};
-  std::string previous{};  // digest of the entry before; empty for the first
-  std::string digest{};    // of all other members
-  JsonText unknown_fields{};  // an object of the fields that a newer build added, or null
+  std::string previous{};             // digest of the entry before; empty for the first
+  std::string digest{};               // of all other members
+  JsonText unknown_fields{};          // an object of the fields that a newer build added, or null
+  bool is_ended_by_rollback = false;  // of `recorded_by`, which took its lock while it ran
 };
 
 // Pure. Decoding answers kCorrupt for what is no entry, not for a digest that does not hold,

@@ -17,6 +17,8 @@ namespace {
 
 constexpr int kLockFormat = 1;
 constexpr Millis kPollEvery{300};
+// Most repairs end within this time, which is less than it takes to displace one.
+constexpr Millis kUsualRepair{3'000};
 constexpr std::string_view kLockPrefix = "lock/";
 
 std::string lockKey(const std::string& service) { return std::string(kLockPrefix) + service; }
@@ -106,6 +108,10 @@ Millis patienceFor(const LockState& lock, const Identity& us, Millis wait) {
   return yields ? std::max(wait, kWaitForLeader) : wait;
 }
 
+bool yieldsToRecovery(const ChangeRecord& holder) {
+  return holder.is_watching || holder.identity.term != 0;
+}
+
 Error heldBySomebody(const LockState& lock, Millis waited) {
   const bool has_waited = waited > Millis(0);
   return {Code::kLocked,
@@ -123,6 +129,7 @@ JsonText encodeLock(const LockValue& value) {
   // Only here: in a history entry, 0.1.0 would take a further field for tampering.
   if (const uint64_t term = value.holder.identity.term; term != 0) json["term"] = term;
   if (value.holder.is_of_apply) json["apply"] = true;
+  if (value.holder.is_watching) json["watching"] = true;
   if (value.unrecorded) json["unrecorded"] = encodeChange(*value.unrecorded);
   return {dumpJson(json)};
 }
@@ -136,6 +143,7 @@ Result<LockValue> decodeLock(const JsonText& value) {
     LockValue lock{decodeChange(json)};
     lock.holder.identity.term = json.value("term", uint64_t{0});
     lock.holder.is_of_apply = json.value("apply", false);
+    lock.holder.is_watching = json.value("watching", false);
     if (json.contains("unrecorded")) lock.unrecorded = decodeChange(json["unrecorded"]);
     return lock;
   } catch (const std::exception& error) {
@@ -177,6 +185,7 @@ Result<std::unique_ptr<Lease>> Lease::acquire(registry::Registers& registers,
   LockQueue queue(registers, request.service, request.holder, *request.runtime,
                   {kHeartbeatEvery, is_dead});
   Millis patience = request.wait;
+  std::optional<bool> is_recovery;
   for (bool told = false;;) {
     CCTL_TRY(
         const registry::RegisterValues values,
@@ -190,7 +199,14 @@ Result<std::unique_ptr<Lease>> Lease::acquire(registry::Registers& registers,
     if (!state) return fail(state.error());
     std::optional<LockState> lock = std::move(*state);
     const bool is_free = isFree(lock, request);
-    if (is_free && ahead.empty()) {
+    const bool yields = !is_free && request.may_displace && yieldsToRecovery(lock->holder) &&
+                        (lock->holder.is_watching || waiting.elapsed() >= kUsualRepair);
+    if (yields && !is_recovery) {
+      CCTL_TRY(is_recovery, request.may_displace());
+      continue;
+    }
+    const bool displaces = yields && *is_recovery;
+    if ((is_free && ahead.empty()) || displaces) {
       const Millis now = request.clock();
       std::optional<LockState> left = leftBy(lock);
       LockValue value{request.holder};
@@ -202,10 +218,11 @@ Result<std::unique_ptr<Lease>> Lease::acquire(registry::Registers& registers,
       if (lock && holderIsGone(lock->holder.identity, request.holder.identity))
         lock->age = Millis(0);
       if (lock)
-        events.warning(request.service,
-                       fmt::format("took over the lock {} {}",
-                                   isForced(lock, request) ? "of" : "that was left behind by",
-                                   describeLock(*lock)));
+        events.warning(
+            request.service,
+            fmt::format("took over the lock {} {}",
+                        displaces || isForced(lock, request) ? "of" : "that was left behind by",
+                        describeLock(*lock)));
       return std::unique_ptr<Lease>(new Lease(
           registers, request, {*revision, fencingToken(*revision), now, std::move(left)}));
     }
@@ -217,7 +234,8 @@ Result<std::unique_ptr<Lease>> Lease::acquire(registry::Registers& registers,
                          "{}: its lock goes to {}; wait for your turn with --lock-wait",
                          request.service, obstacleText(lock, ahead));
     if (request.queues) CCTL_CHECK(queue.keepPlace());
-    if (!told) events.step(request.service, "waiting for the lock, behind " + obstacleText(lock, ahead));
+    if (!told)
+      events.step(request.service, "waiting for the lock, behind " + obstacleText(lock, ahead));
     told = true;
     if (!request.runtime->sleep(kPollEvery, cancel))
       return fail(Code::kCancelled, "interrupted while waiting for the lock");
@@ -284,7 +302,7 @@ std::optional<std::string> Lease::rolledBackBy() const {
   if (lock && lock->holder.goesBack() && lock->holder.id != holder().id)
     return lock->holder.identity.text();
   const auto entry = findTakeOver(registers_, service_, holder().id);
-  if (entry && entry->end.detail.starts_with(kInterruptedByRollback)) return entry->recorded_by;
+  if (entry && entry->is_ended_by_rollback) return entry->recorded_by;
   return std::nullopt;
 }
 

@@ -67,6 +67,10 @@ bool isLeftBehind(const LockState& lock, const Identity& us);
 // How long to wait for this holder: `wait`, but longer for a master's failover or recovery.
 Millis patienceFor(const LockState& lock, const Identity& us, Millis wait);
 
+// Whether the holder is the leader's repair, or a recovery that only watches. A recovery has no
+// data to move, so it never meets a handover.
+bool yieldsToRecovery(const ChangeRecord& holder);
+
 // How a lock is taken.
 struct LockRequest {
   std::string service;
@@ -77,10 +81,9 @@ struct LockRequest {
   std::function<Millis()> clock = [from = runtime] { return from->sinceBoot(); };
   bool queues = true;  // false: a repair or a failover, which takes the lock as soon as it is free
   std::string takes_over{};  // as `force`, but only from the operation with this ID
+  // Called at most once, if the holder yields to a recovery. If it returns true, the lock is taken.
+  std::function<Result<bool>()> may_displace{};
 };
-
-// Begins the detail of the history's entry for such a rollout.
-constexpr std::string_view kInterruptedByRollback = "a rollback interrupted it";
 
 // Renews itself on a thread of its own until it is destroyed, which releases it. One that is not
 // held then, or whose predecessor is not recorded, is left to whoever comes next.

@@ -68,6 +68,19 @@ bool isPartlyRolledBack(const Desired& desired) {
                              [&](int index) { return !desired.held.contains(index); });
 }
 
+bool isUnprovenFix(const Desired& desired) {
+  const std::optional<ChangeMark>& last = desired.changes.last;
+  return last && !last->crashed.empty() &&
+         std::ranges::count(desired.good, desired.spec_digest, &GoodSpec::spec) == 0;
+}
+
+std::optional<ChangeMark> finishedRollbackOf(const Desired& desired) {
+  const std::optional<ChangeMark>& begun = desired.changes.begun;
+  const bool is_finished =
+      !isOpen(desired) && begun && begun->isRollback() && begun->spec == desired.spec_digest;
+  return is_finished ? begun : std::nullopt;
+}
+
 Desired narrowedTo(const Desired& desired, int index) {
   Desired own;
   own.version = desired.version;

@@ -44,6 +44,11 @@ const Desired& lastChanged(std::span<const Desired* const> processes);
 // The last change is a rollback, and an instance that should run has missed it.
 bool isPartlyRolledBack(const Desired& desired);
 
+// The last change is a deploy during an outage, and has not outlasted its watch.
+bool isUnprovenFix(const Desired& desired);
+// The rollback that was completed last, if no rollout has begun since.
+std::optional<ChangeMark> finishedRollbackOf(const Desired& desired);
+
 // Without the other instances, so that work on it does not grow with the service.
 Desired narrowedTo(const Desired& desired, int index);
 

@@ -10,6 +10,7 @@ Json encodeTargets(const TargetRecord& record, const TargetSeals& seals) {
             {"behind", record.behind},
             {"failed", record.failed},
             {"open", Json()}};
+  if (record.recovery_keeps) json["recovery_keeps"] = *record.recovery_keeps;
   if (const auto& open = record.open; open && !seals.open.empty())
     json["open"] = {{"seal", seals.open},
                     {"version", open->target.version},
@@ -28,6 +29,7 @@ TargetRecord decodeTargets(const Json& json, const TargetSeals& seals) {
   if (!json.at("values").is_null()) record.values = json.at("values").get<std::string>();
   record.behind = json.at("behind").get<std::set<int>>();
   record.failed = json.at("failed").get<std::set<int>>();
+  if (json.contains("recovery_keeps")) record.recovery_keeps = json.at("recovery_keeps").get<int>();
   if (const Json& open = json.at("open"); !open.is_null() && open.at("seal") == seals.open)
     record.open = OpenRollout{{open.at("version"), open.at("spec"), open.at("values")},
                               open.at("application"),

@@ -33,6 +33,9 @@ struct TargetRecord {
   std::set<int> behind{};               // a rollout did not bring these to the deployed target
   std::set<int> failed{};  // those of `behind` that were tried, and wait for an operator
   std::optional<OpenRollout> open{};
+  // Set if a recovery has passed those of `behind`: the `upgrade.min_serving` of its spec. They run
+  // what an operator wanted to get rid of, so they do not wait for one.
+  std::optional<int> recovery_keeps{};
 };
 
 // An older build keeps the record without updating it. The record therefore repeats fields that

@@ -146,6 +146,7 @@ void addHostProblems(const ClusterSummary& summary, const HostView& host,
   if (host.since != WallTime{}) problem.since = host.since;
   problem.next = {examine};
   problem.alert = LeaderEvent::kHostDown;
+  problem.is_lost_host = true;
   problem.loses_member =
       std::ranges::count(summary.snapshot->master.registry_members, host.name) > 0;
   addAffected(summary, host, problem);

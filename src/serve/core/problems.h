@@ -39,6 +39,7 @@ struct ClusterProblem {
 
   std::string event{};  // of the kind kAlert
   bool blames_dependency = false;
+  bool is_lost_host = false;         // `text` goes on from the name of the host: "is down: ..."
   std::string caused_by{};           // the ID of the problem that has taken a dependency down
   bool instance_has_failed = false;  // it waits for its next start, or gets none
 

@@ -510,6 +510,12 @@ class ServiceProblems {
     }
     if (ClusterProblem* same = problemAt(index, one.host.str())) {
       if (!same->since) same->since = lasting.since;
+      const bool lacks_clients = same->kind == ProblemKind::kCrashing && one.is_repairable &&
+                                 one.endpoint && one.endpoint->state == EndpointState::kReady;
+      if (lacks_clients) same->text += "; it is ready now, but gets no clients";
+      if (const NextStep sync = stepOf(Remedy::kSync);
+          (lacks_clients || one.is_retry) && std::ranges::count(same->next, sync) == 0)
+        same->next.insert(same->next.begin(), sync);
       return;
     }
     if (summary_.snapshot->stateOf(one.host.str()).value_or(HostState::kUp) != HostState::kUp)

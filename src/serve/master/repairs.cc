@@ -5,6 +5,7 @@
 #include "base/digest.h"
 #include "ops/core/new_record.h"
 #include "ops/engine/dependants.h"
+#include "ops/plan/targets.h"
 #include "ops/serving/withdrawals.h"
 
 namespace cctl::serve {
@@ -17,6 +18,9 @@ using Differences = std::vector<Drift>;
 
 constexpr Millis kFirstBackoff{2'000};
 constexpr Millis kLongestBackoff{30'000};
+// Each further try on a bad host holds the lock, and adds an entry to the history.
+constexpr Millis kFirstRetry{15'000};
+constexpr Millis kLongestRetry = std::chrono::minutes(15);
 constexpr Millis kRetryLocked{500};
 constexpr Millis kRetryRestored{5'000};
 constexpr Millis kRetrySpec{5'000};
@@ -52,6 +56,8 @@ const char* reasonText(ops::Sight because) {
       return "it fails its readiness check on";
     case ops::Sight::kRestartDue:
       return "it is to restart for its memory on";
+    case ops::Sight::kPassed:
+      return "a recovery could not replace it on";
     default:
       return "it does not run on";
   }
@@ -86,6 +92,14 @@ bool isAnyAbsent(const ops::Snapshot& snapshot) {
   });
 }
 
+bool hasPassedEndpoint(const ops::Snapshot& snapshot) {
+  return std::ranges::any_of(snapshot.published, [&](const Endpoint& one) {
+    return one.state == EndpointState::kReady &&
+           ops::wasPassedByRecovery(snapshot.desired, one.instance.index) &&
+           ops::canSparePassed(snapshot);
+  });
+}
+
 std::optional<HostName> dataHostIn(const ClusterSnapshot& cluster, const ops::Desired& guest) {
   const auto owner = cluster.services.find(ServiceName(guest.data_of));
   return owner != cluster.services.end() ? ops::dataHostOf(owner->second->desired) : std::nullopt;
@@ -111,8 +125,9 @@ Millis Repairs::Backoff::waitFor(const Differences& due, Millis now) {
   return std::max(Millis(0), not_before - now);
 }
 
-void Repairs::Backoff::fail(Millis now) {
-  interval = std::clamp(interval * 2, kFirstBackoff, kLongestBackoff);
+void Repairs::Backoff::fail(Millis now, bool only_retries) {
+  interval = only_retries ? std::clamp(interval * 2, 2 * kFirstRetry, kLongestRetry)
+                          : std::clamp(interval * 2, kFirstBackoff, kLongestBackoff);
   not_before = now + interval;
 }
 
@@ -150,7 +165,8 @@ Result<Repairs::Again> Repairs::publishHealth(const ServiceName& name, const Ser
   // The lock matters only for an absent instance and for a turn to restart, so a crash is
   // published without that read.
   snapshot.lock = ops::LockStatus::kLive;
-  const bool needs_lock = isAnyAbsent(snapshot) || ops::awaitsTurn(snapshot);
+  const bool needs_lock =
+      isAnyAbsent(snapshot) || ops::awaitsTurn(snapshot) || hasPassedEndpoint(snapshot);
   if (needs_lock) CCTL_CHECK(readLockInto(snapshot));
   const ops::RepairPolicy policy{scopeOf({Wrong::kHealth})};
   const Differences found = ops::findDifferences(snapshot, nullptr);
@@ -444,7 +460,9 @@ Repairs::Again Repairs::repair(const std::shared_ptr<Term>& term, const ops::Sna
   if (due.empty()) return std::nullopt;
   Millis oldest = now;
   for (const Drift& one : due) oldest = std::min(oldest, attempts.since.at(one.key()));
-  if (snapshot.lock != ops::LockStatus::kStale) wait = std::max(wait, oldest + kRepairAfter - now);
+  const bool only_retries = std::ranges::all_of(due, &Drift::is_retry);
+  if (snapshot.lock != ops::LockStatus::kStale)
+    wait = std::max(wait, oldest + (only_retries ? kFirstRetry : kRepairAfter) - now);
   if (wait > Millis(0)) return wait;
 
   MasterOperation operation(context_, term, "clusterctl serve (recovery)");
@@ -457,7 +475,7 @@ Repairs::Again Repairs::repair(const std::shared_ptr<Term>& term, const ops::Sna
     for (const std::string& line : ops::repairLines(done->repaired)) context_.log(line);
     reconfigureDependants(snapshot.service, Millis(0));
   }
-  attempts.repair.fail(context_.runtime.now());  // in case the differences last
+  attempts.repair.fail(context_.runtime.now(), only_retries);  // in case the differences last
   context_.revisit(snapshot.service, Millis(0));
   return std::nullopt;
 }

@@ -49,7 +49,7 @@ class Repairs {
     Millis not_before{0};
     Millis interval{0};
     Millis waitFor(const std::vector<ops::Drift>& due, Millis now);
-    void fail(Millis now);
+    void fail(Millis now, bool only_retries = false);
   };
   // Only the service's own job uses it.
   struct Attempts {

@@ -305,9 +305,9 @@ Result<void> ControlServer::listen(const std::string& path) {
   return {};
 }
 
-void ControlServer::refuse(int fd, const std::string& why) {
-  const std::string frame =
-      protocol::encodeFrame(FrameKind::kReply, 0, protocol::encodeError({Code::kRefused, why}));
+void ControlServer::refuse(int fd, const std::string& why, Cause cause) {
+  const std::string frame = protocol::encodeFrame(
+      FrameKind::kReply, 0, protocol::encodeError({Code::kRefused, why, cause}));
   // Best effort: the socket's buffer takes it, or nobody listens.
   [[maybe_unused]] const ssize_t put =
       ::send(fd, frame.data(), frame.size(), MSG_NOSIGNAL | MSG_DONTWAIT);
@@ -332,9 +332,11 @@ void ControlServer::admit(Fd fd) {
   socklen_t length = sizeof peer;
   if (::getsockopt(fd.get(), SOL_SOCKET, SO_PEERCRED, &peer, &length) != 0) return;
   if (peer.uid != 0 && peer.uid != ::geteuid() && !is_operator_(peer.uid))
-    return refuse(fd.get(), fmt::format("uid {} may not control this host; bootstrap it with this "
-                                        "login to be let in",
-                                        peer.uid));
+    return refuse(fd.get(),
+                  fmt::format("uid {} may not control this host; bootstrap it with this "
+                              "login to be let in",
+                              peer.uid),
+                  Cause::kSshLoginFailed);
   if (connections_.size() >= kMaxConnections)
     return refuse(fd.get(), "too many connections to this shim; try again");
   const uint64_t id = next_id_++;

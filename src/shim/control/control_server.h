@@ -73,7 +73,7 @@ class ControlServer {
  private:
   void onAccept();
   void admit(Fd fd);
-  void refuse(int fd, const std::string& why);
+  void refuse(int fd, const std::string& why, Cause cause = Cause::kUnspecified);
 
   EventLoop& loop_;
   std::function<bool(unsigned uid)> is_operator_;

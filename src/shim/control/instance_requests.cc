@@ -167,7 +167,7 @@ KeptRequest onLogs(const Parts& parts, const LogsRequest& request, const Respond
   auto log = parts.supervisor.logOf(request.instance);
   if (!log && request.former) log = openFormerLog(parts.host, request);
   if (log)
-    return request.masked || request.searches()
+    return request.masked || request.searches() || request.window > 0
                ? beginLogSearch(parts.host, std::move(log), request, secrets, responder)
                : beginLogs(parts.host, std::move(log), request, responder);
   responder.error({Code::kNotFound, fmt::format("{}/{} is not there", request.instance.service,

@@ -1,4 +1,4 @@
-// The request `logs` with a time range, a search or masking.
+// The request `logs` with a time range, a search, masking or a window.
 #pragma once
 
 #include <functional>

@@ -4,6 +4,7 @@
 #include <malloc.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include "base/file.h"
 #include "protocol/file_list.h"
 #include "shim/releases/packs.h"
@@ -365,7 +366,9 @@ class Events final : public Request, public std::enable_shared_from_this<Events>
     if (responder_.congested()) return;  // onDrained goes on
     const uint64_t before = request_.after;
     const auto events = host_.journal.read(request_.after, request_.since, kBatch, &request_.after);
-    for (const protocol::Event& event : events) responder_.item(protocol::encodeReply(event));
+    for (const protocol::Event& event : events)
+      if (request_.services.empty() || std::ranges::count(request_.services, event.service) > 0)
+        responder_.item(protocol::encodeReply(event));
     if (request_.after != before && request_.after < host_.journal.lastSeq()) return wake();
     if (!request_.follow) responder_.reply(protocol::encodeReply(protocol::Empty{}));
   }

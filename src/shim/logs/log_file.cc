@@ -482,12 +482,13 @@ LogFile::Position LogFile::firstAfter(WallTime last, const std::vector<Entry>& e
 // A reader that began before there was a file goes on with what there is; one whose place is gone
 // is told, and goes on with what came later than what it has read; one at the end of a file goes on
 // with the beginning of the next.
-std::string LogFile::read(Position& position, size_t limit) {
+std::string LogFile::read(Position& position, size_t limit, bool* is_gap) {
   const auto all = entries();
   const auto at = indexOf(position, all);
   const bool is_cut = at && !stillStands(position, all[*at]);
   if (is_cut || (!at && position.inode != 0 && !all.empty())) {
     const bool was_rotated = !position.stem.empty();
+    if (is_gap != nullptr) *is_gap = true;
     position = firstAfter(position.time, all);
     // Of an archive it may have read half a line.
     return fmt::format("{}{} E [clusterctl] lines may be missing here: {}\n",

@@ -76,7 +76,8 @@ class LogFile {
   Position startOfFileAt(WallTime time);
   // At most `limit` bytes from there on, in whole lines where they end in time; advances the
   // position, into the next file at the end of one. Empty: nothing more now.
-  std::string read(Position& position, size_t limit);
+  // If lines were lost since the last call, the result is a line that says so, and `is_gap` is set.
+  std::string read(Position& position, size_t limit, bool* is_gap = nullptr);
 
  private:
   [[nodiscard]] Result<void> openCurrent();

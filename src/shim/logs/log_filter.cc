@@ -33,40 +33,51 @@ LogFilter::LogFilter(std::string grep, int context)
       context_(static_cast<size_t>(std::clamp(context, 0, protocol::kMostContextLines))),
       is_plain_(true) {}
 
-void LogFilter::take(std::string line, bool matches, std::vector<std::string>& selected) {
-  before_.push_back(std::move(line));
+void LogFilter::take(std::string_view prefix, std::string_view text, std::string& selected) {
+  const bool matches = text.find(grep_) != std::string_view::npos;
   if (!matches && after_ == 0) {
+    if (context_ == 0) return;
+    before_.push_back(fmt::format("{}{}\n", prefix, text));
     if (before_.size() > context_) before_.pop_front();
     return;
   }
   after_ = matches ? context_ : after_ - 1;
-  for (; !before_.empty(); before_.pop_front()) selected.push_back(std::move(before_.front()));
+  for (; !before_.empty(); before_.pop_front()) selected += before_.front();
+  selected.append(prefix).append(text) += '\n';
 }
 
-std::vector<std::string> LogFilter::feed(std::string_view bytes,
-                                         const std::vector<std::string>& secrets) {
+std::string LogFilter::select(std::string_view bytes, const std::vector<std::string>& secrets) {
   if (secrets != secrets_) {
     secrets_ = secrets;
     mask_ = OutputMask(secrets);
   }
   partial_ += bytes;
   if (partial_.size() > kLongestPartialLine && !partial_.ends_with('\n')) partial_ += '\n';
-  std::vector<std::string> lines;
+  std::string lines;
   std::string_view rest = partial_;
   for (size_t end = 0; !is_past_end_ && (end = rest.find('\n')) != std::string_view::npos;
        rest.remove_prefix(end + 1)) {
     const std::string_view line = rest.substr(0, end);
     const std::string_view prefix = line.substr(0, is_plain_ ? 0 : prefixLength(line));
-    const std::string_view stamp = prefix.substr(0, kStampShape.size());
-    is_past_end_ = !until_.empty() && stamp > until_;
-    if (is_past_end_ || stamp < since_ || (line.empty() && !is_plain_)) continue;
-    std::string_view text = line.substr(prefix.size());
-    const std::string masked = secrets.empty() ? "" : mask_.apply(text);
-    if (!secrets.empty()) text = masked;
-    const bool matches = text.find(grep_) != std::string_view::npos;
-    if (matches || context_ > 0) take(fmt::format("{}{}\n", prefix, text), matches, lines);
+    if (!prefix.empty()) stamp_ = prefix.substr(0, kStampShape.size());
+    is_past_end_ = !until_.empty() && stamp_ > until_;
+    if (is_past_end_ || stamp_ < since_ || (line.empty() && !is_plain_)) continue;
+    const std::string_view text = line.substr(prefix.size());
+    if (secrets.empty())
+      take(prefix, text, lines);
+    else
+      take(prefix, mask_.apply(text), lines);
   }
   partial_.erase(0, partial_.size() - rest.size());
+  return lines;
+}
+
+std::vector<std::string> LogFilter::feed(std::string_view bytes,
+                                         const std::vector<std::string>& secrets) {
+  const std::string selected = select(bytes, secrets);
+  std::vector<std::string> lines;
+  for (size_t at = 0; at < selected.size(); at += lines.back().size())
+    lines.push_back(selected.substr(at, selected.find('\n', at) + 1 - at));
   return lines;
 }
 

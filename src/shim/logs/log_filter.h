@@ -19,12 +19,15 @@ class LogFilter {
 
   // The matching lines and their context, with their newlines. An incomplete last line waits for
   // the next call. The search sees the masked text, so that it cannot be used to guess a secret.
+  // A line without a time counts as written with the line before it.
+  std::string select(std::string_view bytes, const std::vector<std::string>& secrets);
+  // The same, line by line.
   std::vector<std::string> feed(std::string_view bytes, const std::vector<std::string>& secrets);
   bool isPastEnd() const { return is_past_end_; }
   size_t waitingBytes() const { return partial_.size(); }
 
  private:
-  void take(std::string line, bool matches, std::vector<std::string>& selected);
+  void take(std::string_view prefix, std::string_view text, std::string& selected);
 
   const std::string since_;  // as lines begin; empty: no limit
   const std::string until_;
@@ -36,6 +39,7 @@ class LogFilter {
   std::vector<std::string> secrets_;
   OutputMask mask_{secrets_};
   std::string partial_;
+  std::string stamp_;  // of the last line that had one
   bool is_past_end_ = false;
 };
 

@@ -166,8 +166,7 @@ Result<bool> addNewRoute(const KernelRoute& route) {
   if (!route.gateway.empty()) payload += ipv4Attribute(RTA_GATEWAY, route.gateway);
   const std::string what = "cannot add a route to " + route.destination;
   const Result<void> added = changeNetwork(RTM_NEWROUTE, payload, what, NLM_F_EXCL);
-  if (added || added.error().message == failErrno(EEXIST, what).value().message)
-    return added.has_value();
+  if (added || added.error().cause == Cause::kAlreadyExists) return added.has_value();
   return fail(added.error());
 }
 

@@ -30,7 +30,7 @@ struct TwoInstances {
 
   Planned plan(Action action, const std::vector<HostName>& skipped = {}) const {
     Intent intent{action, {nullptr, &manifest}, placementOf(snapshot.service, snapshot.desired)};
-    intent.limits.skipped = skipped;
+    intent.skipped = skipped;
     return {intent, snapshot, planChange(snapshot, intent)};
   }
 

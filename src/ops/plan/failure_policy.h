@@ -1,0 +1,141 @@
+// Answers "what happens if a host or an instance fails?" for every kind of plan. Pure.
+//
+// A command names its PlanKind, and policyOf() gives the row:
+//
+//   kind         instances that may fail  beyond that  hosts that may be lost  unfit host
+//   supervised kDeploy      upgrade.max_failures     undo (1)     max_unreachable (2)     refuse
+//   (3)  yes kRollback    the same as kDeploy, unless it is a recovery kMove        none undo all
+//   none                    refuse      yes kAddition    the same as kMove, unless it is a recovery
+//   a recovery   see below                undo         any                     skip        yes
+//   kRestart     upgrade.max_failures     stop         max_unreachable (2)     -           yes
+//   kShrink      none                     undo all     any                     -           yes
+//   kRemoval     upgrade.max_failures     undo         none                    -           yes
+//   kRenewal     none                     undo all     none                    -           no
+//   kCleanup     none                     stop         none                    -           no
+//   kBestEffort  none                     stop         any                     -           no
+//
+//   (1) --no-rollback: stop.  (2) --skip-unreachable: any.  (3) --skip-unreachable: skip, unless
+//   the host refuses the release or fails `check`.
+//
+// Within the budget, a failed instance is rolled back alone, and the command exits 2, or 4 for a
+// lost host. *Undo* rolls every batch back (exit 3), but keeps an instance that was down and serves
+// now, and the last that serves (exit 5). After Ctrl-C, it covers only the current batch, unless
+// the row says "all". *Stop* finishes the current batch, and keeps the earlier ones.
+// An *unfit* host answers, but fails the push or `check`, or has a full disk. Its instances stay as
+// they are, and count as failed. A *supervised* plan watches what it has started, waits for peers,
+// and lets dependent services object.
+//
+// No plan leaves an instance withdrawn only because it cannot reach its host. If the old process
+// still accepts connections and the leader does not call the host down, it is published again.
+// A shim that answers no ping gets one deadline, or 20 s in a recovery, and then counts as lost.
+//
+// A *recovery* is a rollback, a deploy while every instance has crashed or cannot start, or the
+// additions of `scale`. Stateful services, guests, jobs, canaries and --no-rollback have none.
+//
+// 1. It goes on past a lost host, and past a failure that has cost nothing: the instance did not
+//    serve before, or its old process is back.
+// 2. It goes on past one other failure if its target already serves. Otherwise, if instances are
+//    left to replace, it stops, and keeps what serves (exit 5).
+// 3. It is undone once the program has failed on two hosts, and on more hosts than it serves on.
+//    An instance that was down before does not count, because its host may be the cause.
+// 4. It is also undone if the program serves nowhere in the end. Otherwise its version is recorded
+//    as deployed, so that a failover uses it.
+// 5. A process of an application that has only one host may serve nowhere, if that host is to
+//    blame: it is lost or unfit, or another process has failed there too. A rollback also blames a
+//    host on which no other process has started, because its target has worked before.
+// 6. After its commit, a deploy or rollback is watched for 10 s, or a shorter `upgrade.observe`.
+//    Crashes on most hosts fail it (exit 5), and fewer exit 2. Ctrl-C, a lost host or a newer
+//    recovery ends the watch early. Nothing is undone. Only a whole watch makes a new spec good.
+// 7. It takes the lock from the leader's repair, and from an earlier recovery that only watches.
+#pragma once
+
+#include <optional>
+#include <span>
+#include <vector>
+
+#include "ops/core/host_errors.h"
+#include "ops/plan/progress.h"
+
+namespace cctl::ops {
+
+enum class PlanKind {
+  kDeploy,
+  kRollback,
+  kMove,
+  kAddition,  // further instances of the deployed spec, for `scale`
+  kRestart,
+  kShrink,      // the withdrawal of the instances that `scale` removes
+  kRemoval,     // of a service that has left the inventory
+  kRenewal,     // the reconciler updates a missing or outdated instance
+  kCleanup,     // the reconciler stops orphans, or starts waiting instances
+  kBestEffort,  // all other steps, such as those of `start`, `stop` and a failover
+};
+
+// The options with which an operator changes a policy.
+struct Waivers {
+  bool skip_unreachable = false;
+  bool no_rollback = false;
+};
+
+struct FailurePolicy {
+  enum class Budget { kNone, kOfManifest, kUntilProgramIsBlamed };
+  enum class WhenSpent { kUndo, kStop };
+  enum class UnfitHost { kRefuse, kSkipUnlessRefused, kSkip };
+
+  PlanKind kind;
+  Budget budget;
+  WhenSpent when_spent;
+  UnfitHost unfit_host;
+  bool is_supervised;
+  bool is_all_or_nothing;  // an undo keeps no finished batch
+  size_t most_failures;
+  size_t most_unreachable;  // the hosts that were skipped count too; see mostLostHosts()
+  bool tolerates_stale_views;
+
+  bool isRecovery() const { return budget == Budget::kUntilProgramIsBlamed; }
+  bool undoes() const { return when_spent == WhenSpent::kUndo; }
+};
+FailurePolicy policyOf(PlanKind kind, const Waivers& waivers = {}, const Upgrade& upgrade = {},
+                       bool is_recovery = false);
+// How many hosts a running plan may lack, with the `skipped` ones that it has lacked from the
+// start.
+size_t mostLostHosts(const FailurePolicy& policy, size_t skipped);
+
+// ---- before a plan ----
+
+struct UnfitHosts {
+  HostErrors errors;
+  Error refusal;        // what to report if the command may not go on without them
+  bool has_other_host;  // that can take the change
+  // Only if `check` has failed: on how many hosts whose instances were not down, and on how many
+  // it has passed.
+  struct Checks {
+    size_t failed;
+    size_t passed;
+  };
+  std::optional<Checks> checks{};
+};
+// Returns `errors`, or else the refusal, with the option that would let the command go on.
+[[nodiscard]] Result<HostErrors> hostsToSkip(const FailurePolicy& policy, const UnfitHosts& unfit);
+
+// ---- during a plan ----
+
+// Whether the failures so far exceed the budget. Nullopt if the plan goes on.
+std::optional<Error> whyPlanEnds(const FailurePolicy& policy, size_t skipped_hosts,
+                                 const Progress& progress);
+// Rule 2, once the failed instances were rolled back alone.
+std::optional<Error> whyRecoveryStops(const FailurePolicy& policy, const Progress& progress);
+// Rule 5, once all processes of an application have run. `policy` is that of parts[index].
+std::optional<Error> whyProcessIsBlamed(const FailurePolicy& policy,
+                                        std::span<const Progress> parts, size_t index);
+// Whether the plan's target has been seen to work on some host.
+bool servesAnywhere(const Progress& progress);
+
+// ---- after a plan ----
+
+// After an error: the index in `done` from which steps are undone.
+size_t undoFrom(const Progress& progress, const FailurePolicy& policy);
+bool undoesEverything(const Progress& progress, const FailurePolicy& policy);
+PlanOutcome outcomeOf(const Progress& progress, const FailurePolicy& policy);
+
+}  // namespace cctl::ops
