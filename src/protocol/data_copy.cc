@@ -35,13 +35,14 @@ CCTL_DESCRIBE(ShiftedPlace) {
 CCTL_DESCRIBE(DataInfoRequest) {
   v("instance", m.instance), v.maybe("whole", m.whole), v.maybe("set_aside", m.set_aside);
   v.maybe("use", m.use), v.maybe("volume", m.volume), v.maybe("finds_sqlite", m.finds_sqlite);
-  v.maybe("lasting", m.lasting);
+  v.maybe("lasting", m.lasting), v.maybe("skipped", m.skipped);
 }
 CCTL_DESCRIBE(DataInfo) {
   v("empty", m.empty), v.maybe("written_at", m.written_at), v("bytes", m.bytes);
   v.maybe("partial", m.partial), v.maybe("space", m.space), v.maybe("free", m.free);
   v.maybe("outside_links", m.outside_links), v.maybe("unreadable", m.unreadable);
   v.maybe("irreplaceable", m.irreplaceable);
+  v.maybe("unwritable", m.unwritable), v.maybe("read_only", m.is_read_only);
   v.maybe("noted", m.is_noted), v.maybe("unknown", m.is_unknown), v.maybe("in_place", m.in_place);
   v.maybe("absent", m.storage.absent), v.maybe("filled", m.storage.filled);
   v.maybe("left", m.storage.left), v.maybe("displaced", m.storage.displaced);

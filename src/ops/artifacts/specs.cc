@@ -113,6 +113,8 @@ Result<std::optional<Spec>> fetchSpecIfEdited(Operation& operation, const Servic
   const Inventory& inventory = operation.inventory();
   const Manifest* today = inventory.findService(service);
   if (today != nullptr && specDigest(inventory, *today, version) == digest) return std::nullopt;
+  if (today != nullptr)
+    if (auto older = specWithOldDefaults(inventory, *today, version, digest)) return older;
   // The placement only orders the hosts, so a master without a quorum can do without it.
   const Desired desired = readDesired(operation.registers, service).value_or(Desired());
   return fetchSpec(operation, service, digest, hostsToAsk(inventory, desired));

@@ -13,8 +13,6 @@
 
 namespace cctl::ops {
 
-// The last line of pushSpec's error if only full disks caused it.
-
 // To all of these hosts at once; the error names each that did not take it.
 [[nodiscard]] Result<void> pushSpec(Operation& operation, const ServiceName& service,
                                     const std::string& text,

@@ -495,7 +495,7 @@ Result<void> returnToTargets(Operation& operation, Operation& seen, Operation& r
     warnOfHiddenValues(operation, one, outcome.settings);
     if (!version) warnOfSkippedChange(operation, processes[i], one.version);
     const Manifest* today = inventory.findService(one.service);
-    outcome.differs |= !today || specDigest(inventory, *today, one.version) != digest;
+    outcome.differs |= !today || !isSpecOf(inventory, *today, one.version, digest);
     wanted.add(std::move(one));
   }
   CCTL_TRY(wanted.services, chooseSharedInputs(&inventory, operation, std::move(wanted.services)));

@@ -16,7 +16,8 @@ namespace cctl::ops {
 namespace {
 
 Why reasonOf(const Execution& run) {
-  return run.policy.is_supervised ? Why::kProposed : Why::kChanged;
+  if (!run.policy.is_supervised) return Why::kChanged;
+  return run.policy.kind == PlanKind::kRollback ? Why::kRollback : Why::kProposed;
 }
 
 // Pushes the endpoints to the hosts, and has dependent services reconfigured. An empty list that

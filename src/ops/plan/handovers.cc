@@ -16,13 +16,6 @@ bool namesLastingStorage(const Manifest& manifest) {
          (manifest.container && !manifest.container->volumes.empty());
 }
 
-// `stateful: false` would also let a move leave the lasting files behind.
-std::string statefulAdvice(const Manifest& manifest) {
-  return fmt::format(
-      "set `stateful: true` to keep its data safe{}",
-      namesLastingStorage(manifest) ? "" : ", or `stateful: false` if these files do not matter");
-}
-
 bool hasDataAt(const Placed& where, const std::vector<ObservedInstance>& observed) {
   return std::ranges::any_of(observed, [&](const ObservedInstance& one) {
     return one.id == where.instance && one.host == where.host && one.has_data;
@@ -81,6 +74,12 @@ Result<void> checkCopies(const std::vector<PlannedCopy>& copies, bool accepts_li
                         one.to, why));
     };
     if (!source.unreadable.empty()) refuse("in its data directory, " + source.unreadable);
+    if (!source.unwritable.empty())
+      refuse(fmt::format(
+          "its disk cannot store the mark that keeps two copies from running: {1}; save its data "
+          "with 'clusterctl data export {0}', switch {2} off, move the instance with "
+          "--skip-unreachable and --without-data, and run 'clusterctl data import {0}'",
+          move.id, source.unwritable, move.from));
     if (!target.irreplaceable.empty()) refuse(target.irreplaceable);
     if (!source.outside_links.empty() && !accepts_links)
       refuse(fmt::format(
@@ -106,29 +105,15 @@ Placement overlappingIn(const Plan& plan) {
   return overlapping;
 }
 
-std::vector<DataWarning> overlapWarnings(const Manifest& manifest, const Placement& overlapping,
-                                         const std::vector<ObservedInstance>& observed) {
-  std::vector<DataWarning> warnings;
-  for (const Placed& one : overlapping)
-    if (manifest.source.find("stateful") == nullptr && hasDataAt(one, observed))
-      warnings.push_back(
-          {one.instance,
-           fmt::format(
-               "writes to its data directory on {}, which the old and the new process share "
-               "during an upgrade; {}",
-               one.host, statefulAdvice(manifest))});
-  return warnings;
-}
-
 std::vector<DataWarning> leftDataWarnings(const Manifest& manifest, const std::vector<Move>& moves,
                                           const std::vector<ObservedInstance>& observed) {
   std::vector<DataWarning> warnings;
   for (const Move& move : moves)
-    if ((manifest.source.find("stateful") == nullptr || namesLastingStorage(manifest)) &&
-        hasDataAt({move.id, move.from}, observed))
+    if (namesLastingStorage(manifest) && hasDataAt({move.id, move.from}, observed))
       warnings.push_back(
-          {move.id, fmt::format("the files in its data directory stay behind on {}; {}", move.from,
-                                statefulAdvice(manifest))});
+          {move.id, fmt::format("the files in its data directory stay behind on {}; set `stateful: "
+                                "true` to keep its data safe",
+                                move.from)});
   return warnings;
 }
 

@@ -5,6 +5,7 @@
 #include "base/append.h"
 #include "base/text.h"
 #include "model/config/master_service.h"
+#include "model/core/consul_service.h"
 #include "model/core/lasting_paths.h"
 #include "model/core/node_set.h"
 #include "ops/data/storage_warnings.h"
@@ -83,6 +84,13 @@ std::string differenceText(const ops::Drift& one) {
   }
 }
 
+// Each restart of a crashing instance resets the age of its state, but not that of its trouble.
+WallTime troubleSince(const InstanceRow& row) {
+  const bool is_between_runs = row.condition == Condition::kBackoff ||
+                               (row.condition == Condition::kStarting && row.status->restarts > 0);
+  return is_between_runs && row.status->crashes ? row.status->crashes->since : row.status->since;
+}
+
 // A generation that fails beside the current one belongs to a rollout, which reports it.
 bool isCurrentAndFailed(const InstanceRow& row) {
   return (row.condition == Condition::kFailed || row.condition == Condition::kBackoff) &&
@@ -117,6 +125,7 @@ class ServiceProblems {
     appendTo(found_, failoverProblemsOf(summary_, name_));
     addLayerDatabase();
     if (isMasterService(*summary_.snapshot->inventory, name_)) addLockedOut();
+    if (name_.str() == kConsulService) addRefusedRegistrations();
     if (hasLeftInventory() && !desired().isRetired())
       for (ClusterProblem& one : found_) adviseRemoval(one);
     for (ClusterProblem& one : found_)
@@ -241,7 +250,7 @@ class ServiceProblems {
       add(ProblemKind::kInstance, trouble, std::nullopt,
           ops::forMissingInstance(facts(), row.index));
     } else if (!trouble.empty()) {
-      add(ProblemKind::kInstance, trouble, status->since,
+      add(ProblemKind::kInstance, trouble, troubleSince(row),
           status->waits ? std::vector{stepOf(Remedy::kConfirmInstance)} : adviseOnFailure(row));
     } else if (status != nullptr && status->failsRepeatedCheck()) {
       return addLapse(row);
@@ -371,7 +380,7 @@ class ServiceProblems {
     const bool is_planned = isOutagePlanned();
     std::optional<WallTime> since;
     for (const InstanceRow& row : service_.instances)
-      if (row.status != nullptr) since = std::max(since.value_or(WallTime{}), row.status->since);
+      if (row.status != nullptr) since = std::max(since.value_or(WallTime{}), troubleSince(row));
     found_.insert(
         found_.begin(),
         {ProblemKind::kServiceDown, true,
@@ -456,6 +465,25 @@ class ServiceProblems {
                         std::string(row.host), name_.str(), std::nullopt, blocked.front().since,
                         std::vector{stepOf(Remedy::kListPorts, blocked.front().host)}});
     }
+  }
+
+  // The status text of an agent is its last refusal, until that name is accepted.
+  void addRefusedRegistrations() {
+    for (const InstanceRow& row : service_.instances)
+      if (row.condition == Condition::kReady && !row.status->status_text.empty())
+        found_.push_back({.kind = ProblemKind::kRegistration,
+                          .text = "has refused a registration: " + row.status->status_text,
+                          .host = std::string(row.host),
+                          .service = name_.str(),
+                          .index = row.index,
+                          .next = {readLogs(row.index), forgetRefusal(row.index)}});
+  }
+
+  NextStep forgetRefusal(int index) const {
+    NextStep step =
+        ops::commandStep("Clear the refusal", "restart " + InstanceId{name_, index}.text());
+    step.do_first = "correct the name in the program's settings, or in the manifest";
+    return step;
   }
 
   // One problem for all installed masters.
