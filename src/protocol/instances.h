@@ -48,7 +48,11 @@ enum class InstanceState { kStopped, kStarting, kReady, kUnhealthy, kStopping, k
 
 std::string stateName(InstanceState state);
 
-constexpr char kStoppedForMemory[] = "its memory stayed above";  // begins ExitReport::stopped_for
+constexpr char kStoppedForMemory[] = "its memory stayed above";
+constexpr char kStoppedForLiveness[] = "its liveness check failed: ";
+
+// The reasons for a stop by the shim on which later decisions depend.
+enum class StopCause { kOther, kLiveness, kMemory };
 
 struct ExitReport {
   int pid = 0;
@@ -65,12 +69,19 @@ struct ExitReport {
   Millis cpu_user{0};
   Millis cpu_system{0};
   uint64_t max_rss = 0;
-  std::vector<std::string> last_lines;  // of this run's output, oldest first, at most 50
-  bool out_of_memory = false;           // the kernel has killed it
+  std::vector<std::string> last_lines;    // of this run's output, oldest first, at most 50
+  bool out_of_memory = false;             // the kernel has killed it
+  std::optional<StopCause> stop_cause{};  // with `stopped_for`; read it through stopCause()
 
+  // A report that 0.11.0 or an older release has stored has only the text.
+  StopCause stopCause() const {
+    return stop_cause.value_or(stopped_for.starts_with(kStoppedForMemory)     ? StopCause::kMemory
+                               : stopped_for.starts_with(kStoppedForLiveness) ? StopCause::kLiveness
+                                                                              : StopCause::kOther);
+  }
   // The program has ended with status 0, or was restarted for `restart.memory`.
   bool isRoutine() const {
-    return stopped_for.empty() ? exit_status == 0 : stopped_for.starts_with(kStoppedForMemory);
+    return stopped_for.empty() ? exit_status == 0 : stopCause() == StopCause::kMemory;
   }
   bool operator==(const ExitReport&) const = default;
 };

@@ -26,13 +26,12 @@ struct LogsItem : LogPosition {
 };
 
 constexpr int kMostContextLines = 100;
-constexpr int kAllLines = -1;
 
 // Data frames: lines "TIME STREAM TEXT\n" (STREAM is O or E). Reply Empty, for `follow` when the
 // instance is gone.
 struct LogsRequest {
   InstanceRef instance;
-  int lines = 100;  // the last so many; a search also takes kAllLines
+  int lines = 100;  // the last so many
   bool follow = false;
   // Each data frame is followed by a LogsItem.
   bool positions = false;
@@ -48,6 +47,7 @@ struct LogsRequest {
   // The bytes after which the shim waits for the reader; 0: it never does. A reader that merges
   // several logs can thus hold one back without blocking the others on the same connection.
   uint64_t window = 0;
+  bool takes_all = false;  // the matches of a search, in place of `lines`
 
   bool searches() const { return since || until || !grep.empty(); }
 };

@@ -50,6 +50,12 @@ static auto enumNames(RestartTurn) {
                     EnumName<T>{T::kGranted, "granted"}};
 }
 
+static auto enumNames(StopCause) {
+  using C = StopCause;
+  return std::array{EnumName<C>{C::kOther, "other"}, EnumName<C>{C::kLiveness, "liveness"},
+                    EnumName<C>{C::kMemory, "memory"}};
+}
+
 static auto enumNames(EventKind) {
   using K = EventKind;
   return std::array{EnumName<K>{K::kShimStart, "shim-start"},
@@ -228,7 +234,7 @@ CCTL_FIELDS(ExitReport) {
   v.maybe("restarts", m.restarts), v("uptime", m.uptime);
   v.maybe("cpu_user", m.cpu_user), v.maybe("cpu_system", m.cpu_system);
   v.maybe("max_rss", m.max_rss), v.maybe("last_lines", m.last_lines);
-  v.maybe("out_of_memory", m.out_of_memory);
+  v.maybe("out_of_memory", m.out_of_memory), v.maybe("stop_cause", m.stop_cause);
 }
 CCTL_FIELDS(StartRequest) {
   v("instance", m.instance), v.maybe("generation", m.generation), v("caller", m.caller);
@@ -343,7 +349,7 @@ CCTL_FIELDS(LogsRequest) {
   v.maybe("positions", m.positions), v.maybe("from", m.from);
   v.maybe("since", m.since), v.maybe("until", m.until), v.maybe("grep", m.grep);
   v.maybe("masked", m.masked), v.maybe("context", m.context), v.maybe("former", m.former);
-  v.maybe("window", m.window);
+  v.maybe("window", m.window), v.maybe("all", m.takes_all);
 }
 CCTL_FIELDS(Event) {
   v("seq", m.seq), v("at", m.at), v("kind", m.kind), v.maybe("service", m.service);

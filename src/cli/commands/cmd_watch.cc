@@ -30,6 +30,9 @@ namespace {
 // ---- logs ------------------------------------------------------------------------------------
 
 constexpr int kDefaultLogLines = 100;
+constexpr int kMostLogLines = 1'000'000;  // of --lines
+// Up to so many lines of each instance are held whole, so that a few threads can read all logs.
+constexpr int kShortLogLines = 1'000;
 constexpr Millis kMergePatience{5'000};  // how long --follow waits for a host's existing lines
 
 struct LogsOptions {
@@ -101,90 +104,72 @@ Result<ops::LogSources> loggedInstances(Context& context, const LogsOptions& opt
   return sources;
 }
 
-// The log of one instance, and where its lines go.
-struct LogReader {
-  Context& context;
-  ops::Operation& operation;
-  const Placed& placed;
-  LogMerger& merger;
-  size_t index;  // in `merger`
-  protocol::LogsRequest selection{};
+// A duration counts by the clock of the instance's host.
+std::optional<WallTime> timeOnHost(ops::HostPool& fleet, const HostName& host, const Since& since) {
+  if (!since.is_ago) return since.time;
+  const auto connected = fleet.await(host);
+  return connected ? *since.time + (*connected)->ahead : *since.time;
+}
 
-  // What a master reads goes to the API's clients, so it is masked.
-  void select(const Since& since, const Since& until, const LogsOptions& options) {
-    selection.masked = context.inMaster();
-    if (options.grep.empty() && !until.time) return;
-    selection.context = options.context;
-    selection.grep = options.grep;
-    if (since.time) selection.since = cutoff(since);
-    if (until.time) selection.until = cutoff(until);
+// How many bytes of each log may be on their way, so that the memory does not grow with the logs.
+uint64_t logWindowFor(size_t logs) {
+  constexpr uint64_t kForAll = 4U << 20, kLeast = 32U << 10;
+  return std::max(kForAll / std::max<uint64_t>(logs, 1), kLeast);
+}
+
+Result<void> readIntoMerger(Context& context, ops::HostPool& fleet, const HostName& host,
+                            const protocol::LogsRequest& request, LogMerger& merger, size_t log) {
+  const auto on_bytes = [&](std::string_view bytes) {
+    merger.add(log, bytes);
+    endWithReader(context);
+  };
+  const auto on_mark = [&](const protocol::LogsItem& mark) {
+    if (mark.is_at_present) merger.caughtUp(log);
+    if (mark.waits) merger.awaitRoom(log, request.window / 2);
+  };
+  Result<void> done = ops::streamLogs(fleet, host, request, on_bytes, on_mark);
+  merger.finish(log);
+  return done;
+}
+
+// Prints many lines with one write. The merger calls it from one thread at a time.
+class LogPrinter {
+ public:
+  LogPrinter(Context& context, const ops::LogSources& sources)
+      : context_(context), placed_(sources.current) {
+    for (const Placed& one : sources.current)
+      prefixes_.push_back(sources.current.size() > 1 ? one.instance.text() + ": " : "");
+    for (const Placed& one : sources.former)
+      prefixes_.push_back(fmt::format("{}@{}: ", one.instance, one.host));
+    appendTo(placed_, sources.former);
   }
 
-  Result<void> stream(int count, bool follow, const OnLogLine& on_line) const {
-    protocol::LogsRequest request = selection;
-    request.instance = operation.ref(placed.instance);
-    request.lines = count;
-    request.follow = follow;
-    LogSplitter splitter(on_line);
-    auto done = ops::streamLogs(operation.fleet, placed.host, std::move(request),
-                                [&](std::string_view bytes) {
-                                  splitter.add(bytes);
-                                  if (follow) endWithReader(context);
-                                });
-    splitter.finish();
-    return done;
+  void add(size_t log, std::string_view line) {
+    constexpr size_t kOneWrite = 64U << 10;
+    has_lines_ = true;
+    if (context_.json())
+      text_ += dumpJson(lineJson(placed_[log], std::string(line)));
+    else
+      text_.append(prefixes_[log]).append(printable(line));
+    text_ += '\n';
+    // The API takes each printed text for one object.
+    if (text_.size() >= kOneWrite || (context_.json() && context_.inMaster())) flush();
   }
 
-  Result<LogBacklog> backlog(WallTime since, int limit) const {
-    auto found = readLogSince(
-        [&](int count, const OnLogLine& on_line) { return stream(count, false, on_line); }, since,
-        limit);
-    if (found && found->reached_limit && limit == kMostLogLines)
-      context.progress().warning(
-          placed.instance.text(),
-          fmt::format("showing only the last {} lines; older ones are in the log files on {}",
-                      limit, placed.host));
-    return found;
+  void flush() {
+    if (!text_.empty()) context_.print(text_);
+    text_.clear();
   }
 
-  // A duration counts by the clock of the instance's host.
-  WallTime cutoff(const Since& since) const {
-    if (!since.is_ago) return since.time.value_or(WallTime{});
-    const auto host = operation.fleet.await(placed.host);
-    return host ? *since.time + (*host)->ahead : *since.time;
-  }
+  bool hasLines() const { return has_lines_; }
+
+ private:
+  Context& context_;
+  Placement placed_;
+  std::vector<std::string> prefixes_;
+  std::string text_;
+  std::atomic<bool> has_lines_ = false;
 };
-
-Result<void> readExistingLines(const LogReader& log, const Since& since, int limit) {
-  const auto add = [&](LogLine line) { log.merger.add(log.index, std::move(line)); };
-  if (!since.time || log.selection.searches()) return log.stream(limit, false, add);
-  CCTL_TRY(LogBacklog backlog, log.backlog(log.cutoff(since), limit));
-  for (LogLine& line : backlog.lines) add(std::move(line));
-  return {};
-}
-
-// One stream delivers both the existing and the new lines, so none is lost between them. An earlier
-// request finds out how far back that stream must start, and where the existing lines end.
-Result<void> followLines(const LogReader& log, const Since& since, int limit) {
-  const WallTime cutoff = log.cutoff(since);
-  const auto existing = log.backlog(cutoff, since.time ? limit : std::min(limit, 1));
-  const bool has_lines = existing && !existing->lines.empty();
-  const WallTime newest = has_lines ? existing->lines.back().time : WallTime{};
-  if (!has_lines) log.merger.caughtUp(log.index);
-  // Lines that were written together have the same time.
-  auto newest_lines_left =
-      has_lines ? std::ranges::count(existing->lines, newest, &LogLine::time) : 0;
-  // With a margin for the lines written between the two requests.
-  const int count = since.time && existing
-                        ? std::min(limit, 2 * static_cast<int>(existing->lines.size()) + 1'000)
-                        : limit;
-  return log.stream(count, true, [&](LogLine line) {
-    const WallTime time = line.time;
-    if (time >= cutoff) log.merger.add(log.index, std::move(line));
-    if (time == newest) --newest_lines_left;
-    if (time > newest || newest_lines_left <= 0) log.merger.caughtUp(log.index);
-  });
-}
 
 // A master does not read those files, so it does not name them either.
 void adviseOnLogFiles(Context& context, ops::Operation& operation, const Placement& placed) {
@@ -222,19 +207,12 @@ Result<int> runLogs(Context& context, const LogsOptions& options) {
     return reportStreams(context, hosts, read, options.follow);
   }
 
-  std::atomic<bool> has_lines = false;
+  LogPrinter printer(context, sources);
   const auto advise = [&] {
-    if (!has_lines && limit > 0) adviseOnLogFiles(context, *operation, placed);
+    if (!printer.hasLines() && limit > 0) adviseOnLogFiles(context, *operation, placed);
   };
-  LogMerger merger(placed.size(), [&](size_t i, const std::string& line) {
-    has_lines = true;
-    if (context.json()) return context.printJsonLine(lineJson(placed[i], line));
-    const std::string prefix = is_former(i)
-                                   ? fmt::format("{}@{}: ", placed[i].instance, placed[i].host)
-                               : sources.current.size() > 1 ? placed[i].instance.text() + ": "
-                                                            : "";
-    context.print(prefix + printable(line) + "\n");
-  });
+  LogMerger merger(placed.size(), {[&](size_t i, std::string_view line) { printer.add(i, line); },
+                                   [&] { printer.flush(); }});
   std::jthread impatience;
   if (options.follow)
     impatience = std::jthread([&] {
@@ -242,20 +220,28 @@ Result<int> runLogs(Context& context, const LogsOptions& options) {
       advise();
     });
   ssh::FanOutOptions fan_out;
-  fan_out.forks = options.follow ? placed.size() : operation->fleet.forks();
+  const bool streams = options.follow || limit > kShortLogLines;
+  fan_out.forks = streams ? placed.size() : operation->fleet.forks();
   const auto results = ssh::forEachHost<protocol::Empty>(
       placed.size(), fan_out, [&](size_t i) -> Result<protocol::Empty> {
-        LogReader log{context, *operation, placed[i], merger, i};
-        log.selection.former = is_former(i);
-        log.select(since, until, options);
-        const Result<void> done = options.follow && !is_former(i)
-                                      ? followLines(log, since, limit)
-                                      : readExistingLines(log, since, limit);
-        merger.caughtUp(i);
-        return done.map([] { return protocol::Empty{}; });
+        ops::HostPool& fleet = operation->fleet;
+        protocol::LogsRequest request;
+        request.instance = operation->ref(placed[i].instance);
+        request.lines = limit;
+        request.takes_all = since.time && !options.lines;
+        request.follow = options.follow && !is_former(i);
+        request.since = timeOnHost(fleet, hosts[i], since);
+        request.until = timeOnHost(fleet, hosts[i], until);
+        request.grep = options.grep;
+        request.context = options.context;
+        request.masked = context.inMaster();  // what a master reads goes to the API's clients
+        request.former = is_former(i);
+        request.window = streams ? logWindowFor(placed.size()) : 0;
+        CCTL_CHECK(readIntoMerger(context, fleet, hosts[i], request, merger, i));
+        return protocol::Empty{};
       });
   if (!options.follow) advise();
-  return reportStreams(context, hosts, results, options.follow);
+  return reportStreams(context, hosts, results, options.follow || isResultLost());
 }
 
 Run defineLogs(CLI::App& app) {
@@ -366,6 +352,8 @@ Result<int> runEvents(Context& context, const EventsOptions& options) {
         CCTL_TRY(const ops::HostConnection* host, fleet->await(hosts[i]));
         protocol::EventsRequest request{0, since.time, options.follow};
         if (since.is_ago) *request.since += host->ahead;
+        for (const ServiceName& one : target ? target->services() : std::vector<ServiceName>())
+          request.services.push_back(one.str());
         CCTL_CHECK(ops::streamEvents(*fleet, hosts[i], request, on_event));
         return protocol::Empty{};
       });

@@ -1,75 +1,100 @@
 #include "cli/format/log_lines.h"
 
-#include <algorithm>
-#include <utility>
-
 namespace cctl::cli {
+namespace {
 
-void LogSplitter::add(std::string_view bytes) {
-  for (size_t end; (end = bytes.find('\n')) != std::string_view::npos;) {
-    partial_ += bytes.substr(0, end);
-    bytes.remove_prefix(end + 1);
-    emit();
-  }
-  partial_ += bytes;
+// All have the same length, so they compare as text. Empty if the line has none.
+std::string_view timeOfLogLine(std::string_view line) {
+  constexpr std::string_view kShape = "2026-11-23T10:00:00.000Z ";
+  const bool has_time = line.size() >= kShape.size() && line[4] == '-' && line[10] == 'T' &&
+                        line.substr(kShape.size() - 2, 2) == "Z ";
+  return line.substr(0, has_time ? kShape.size() : 0);
 }
 
-void LogSplitter::finish() {
-  if (!partial_.empty()) emit();
-}
+}  // namespace
 
-void LogSplitter::emit() {
-  time_ = parseTime(std::string_view(partial_).substr(0, partial_.find(' '))).value_or(time_);
-  on_line_({time_, std::exchange(partial_, {})});
-}
+LogMerger::LogMerger(size_t logs, Output output)
+    : output_(std::move(output)), logs_(logs), awaited_(logs), behind_(logs) {}
 
-Result<LogBacklog> readLogSince(const ReadLogTail& read, WallTime since, int limit) {
-  constexpr int kFirstCount = 1'000, kGrowth = 10;
-  for (int count = std::min(kFirstCount, limit);; count = std::min(count * kGrowth, limit)) {
-    LogBacklog backlog;
-    int received = 0;
-    bool saw_older = false;
-    CCTL_CHECK(read(count, [&](LogLine line) {
-      ++received;
-      if (line.time >= since)
-        backlog.lines.push_back(std::move(line));
-      else if (line.time != WallTime{})  // a line without any timestamp proves nothing
-        saw_older = true;
-    }));
-    backlog.reached_limit = !saw_older && received >= count;
-    if (!backlog.reached_limit || count == limit) return backlog;
-  }
-}
-
-LogMerger::LogMerger(size_t logs, Emit emit)
-    : emit_(std::move(emit)), logs_(logs), released_(logs < 2) {}
-
-void LogMerger::add(size_t log, LogLine line) {
+void LogMerger::add(size_t log, std::string_view bytes) {
   const std::lock_guard lock(mutex_);
-  if (released_) return emit_(log, line.text);
-  line.time = logs_[log].latest = std::max(logs_[log].latest, line.time);
-  held_.push_back({log, std::move(line)});
+  append(log, bytes);
+  emitDueLines();
+}
+
+void LogMerger::awaitRoom(size_t log, size_t most_held) {
+  std::unique_lock lock(mutex_);
+  const Log& own = logs_[log];
+  changed_.wait(lock, [&] { return !own.has_line || own.bytes.size() - own.taken <= most_held; });
 }
 
 void LogMerger::caughtUp(size_t log) {
   const std::lock_guard lock(mutex_);
-  logs_[log].caught_up = true;
-  if (!released_ &&
-      std::all_of(logs_.begin(), logs_.end(), [](const Log& one) { return one.caught_up; }))
-    release();
+  markCaughtUp(log);
+  emitDueLines();
+}
+
+void LogMerger::finish(size_t log) {
+  const std::lock_guard lock(mutex_);
+  if (const std::string& bytes = logs_[log].bytes; !bytes.empty() && !bytes.ends_with('\n'))
+    append(log, "\n");
+  markCaughtUp(log);
+  emitDueLines();
 }
 
 void LogMerger::releaseWithin(Millis patience) {
   std::unique_lock lock(mutex_);
-  if (!changed_.wait_for(lock, patience, [this] { return released_; })) release();
+  while (behind_ > 0) {
+    const uint64_t before = emitted_;
+    if (changed_.wait_for(lock, patience, [&] { return behind_ == 0 || emitted_ != before; }))
+      continue;
+    for (size_t i = 0; i < logs_.size(); ++i)
+      if (logs_[i].holdsOthersBack()) markCaughtUp(i);
+    emitDueLines();
+  }
 }
 
-void LogMerger::release() {
-  std::stable_sort(held_.begin(), held_.end(), [](const Held& a, const Held& b) {
-    return a.line.time != b.line.time ? a.line.time < b.line.time : a.log < b.log;
-  });
-  for (const Held& one : std::exchange(held_, {})) emit_(one.log, one.line.text);
-  released_ = true;
+bool LogMerger::findNextLine(Log& log) {
+  log.next_end = log.bytes.find('\n', log.taken);
+  log.has_line = log.next_end != std::string::npos;
+  if (!log.has_line) return false;
+  const std::string_view time =
+      timeOfLogLine(std::string_view(log.bytes).substr(log.taken, log.next_end - log.taken));
+  if (time > log.time) log.time = time;
+  return true;
+}
+
+void LogMerger::append(size_t log, std::string_view bytes) {
+  Log& own = logs_[log];
+  own.bytes.erase(0, own.taken).append(bytes);
+  own.next_end -= std::exchange(own.taken, 0);
+  if (own.has_line || !findNextLine(own)) return;
+  waiting_.emplace(own.time, log);
+  if (!own.is_caught_up) --awaited_;
+}
+
+void LogMerger::markCaughtUp(size_t log) {
+  Log& own = logs_[log];
+  if (own.holdsOthersBack()) --awaited_;
+  if (!std::exchange(own.is_caught_up, true)) --behind_;
+}
+
+void LogMerger::emitDueLines() {
+  const uint64_t before = emitted_;
+  for (; awaited_ == 0 && !waiting_.empty(); ++emitted_) {
+    auto first = waiting_.extract(waiting_.begin());
+    const size_t index = first.value().second;
+    Log& log = logs_[index];
+    output_.emit(index, std::string_view(log.bytes).substr(log.taken, log.next_end - log.taken));
+    log.taken = log.next_end + 1;
+    if (findNextLine(log)) {
+      first.value().first = log.time;
+      waiting_.insert(std::move(first));
+    } else if (!log.is_caught_up) {
+      ++awaited_;
+    }
+  }
+  if (emitted_ != before) output_.flush();
   changed_.notify_all();
 }
 

@@ -1,86 +1,67 @@
-// Selects and merges the log lines of instances. A line is "TIME STREAM TEXT", without its newline.
+// Merges the logs of instances by time, while they arrive. A line is "TIME STREAM TEXT".
 #pragma once
 
 #include <condition_variable>
+#include <cstdint>
 #include <functional>
 #include <mutex>
+#include <set>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "base/clock.h"
-#include "base/result.h"
 
 namespace cctl::cli {
 
-// The most lines that one request asks of an instance.
-inline constexpr int kMostLogLines = 1'000'000;
-
-struct LogLine {
-  WallTime time;  // its own timestamp or, if it has none, that of the previous line
-  std::string text;
-};
-using OnLogLine = std::function<void(LogLine)>;
-
-// Turns chunks of bytes into lines.
-class LogSplitter {
- public:
-  explicit LogSplitter(OnLogLine on_line) : on_line_(std::move(on_line)) {}
-  void add(std::string_view bytes);
-  // Passes on a last line that has no newline.
-  void finish();
-
- private:
-  void emit();
-
-  OnLogLine on_line_;
-  std::string partial_;
-  WallTime time_{};
-};
-
-// Reads the last `count` lines of one log.
-using ReadLogTail = std::function<Result<void>(int count, const OnLogLine&)>;
-
-struct LogBacklog {
-  std::vector<LogLine> lines;
-  bool reached_limit = false;  // older lines may match too
-};
-
-// The last `limit` lines that are not older than `since`. Shims of every version can only return a
-// number of lines, so this asks for growing numbers until the oldest line is too old.
-[[nodiscard]] Result<LogBacklog> readLogSince(const ReadLogTail& read, WallTime since, int limit);
-
-// Holds back the lines of several logs until each has delivered its existing lines, then emits them
-// by time. Later lines are emitted as they arrive. Each log keeps its own order, even if its clock
-// was set back. Thread-safe.
+// A line is emitted once no log can deliver an earlier one: each has a line waiting, or has caught
+// up. Each log keeps its own order, even if its clock was set back. A line without a time counts
+// as written with the line before it. Thread-safe.
 class LogMerger {
  public:
-  using Emit = std::function<void(size_t log, const std::string& line)>;
-  LogMerger(size_t logs, Emit emit);
+  struct Output {
+    std::function<void(size_t log, std::string_view line)> emit;  // without its newline
+    std::function<void()> flush;                                  // no further line is due now
+  };
+  LogMerger(size_t logs, Output output);
 
-  void add(size_t log, LogLine line);
-  // The log has delivered its existing lines, or has failed. May be called repeatedly.
+  // `bytes` may end within a line.
+  void add(size_t log, std::string_view bytes);
+  // Blocks while more than so many bytes of this log wait for other logs.
+  void awaitRoom(size_t log, size_t most_held);
+  // The log has delivered its existing lines. May be called repeatedly.
   void caughtUp(size_t log);
-  // Blocks until all logs have caught up, for at most `patience`, then stops holding lines back.
+  // The log has ended or failed. This also passes on a last line that has no newline.
+  void finish(size_t log);
+  // Blocks until all logs have caught up. Once no line could be emitted for `patience`, the others
+  // no longer wait for those that have not.
   void releaseWithin(Millis patience);
 
  private:
   struct Log {
-    WallTime latest{};
-    bool caught_up = false;
-  };
-  struct Held {
-    size_t log;
-    LogLine line;
-  };
-  void release();
+    std::string bytes;
+    size_t taken = 0;       // of `bytes`
+    size_t next_end = 0;    // the newline of the next line; valid if `has_line`
+    std::string time;       // of the next line, or a later one of an earlier line
+    bool has_line = false;  // it is in `waiting_` then
+    bool is_caught_up = false;
 
-  const Emit emit_;
+    bool holdsOthersBack() const { return !has_line && !is_caught_up; }
+  };
+  static bool findNextLine(Log& log);
+  void append(size_t log, std::string_view bytes);
+  void markCaughtUp(size_t log);
+  void emitDueLines();
+
+  const Output output_;
   std::mutex mutex_;
   std::condition_variable changed_;
   std::vector<Log> logs_;
-  std::vector<Held> held_;
-  bool released_;
+  std::set<std::pair<std::string_view, size_t>> waiting_;  // the time of each log's next line
+  size_t awaited_;                                         // logs that hold the others back
+  size_t behind_;                                          // logs that have not caught up
+  uint64_t emitted_ = 0;
 };
 
 }  // namespace cctl::cli

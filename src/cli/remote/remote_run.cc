@@ -24,18 +24,30 @@ struct RemoteOutput {
   int exit = 0;
 };
 
-// The output is held back, so that a repeated request prints nothing twice.
-Result<RemoteOutput> fetchOutput(Context& context, Remote& remote, const std::string& more = "") {
+// The output is held back, so that a repeated request prints nothing twice. Beyond `most_held`
+// bytes it is printed as it comes, and the request cannot be repeated.
+Result<RemoteOutput> fetchOutput(Context& context, Remote& remote, const std::string& more = "",
+                                 size_t most_held = SIZE_MAX) {
   std::string text;
-  const auto make = [&](bool /*again*/) {
+  bool has_printed = false;
+  const auto make = [&](bool /*again*/) -> Result<http::ClientRequest> {
+    if (has_printed)
+      return fail(Code::kUnreachable,
+                  "the connection to the master was lost, so the output is incomplete; repeat the "
+                  "command");
     text.clear();
     return commandRequest({remote.call}, more);
   };
+  const auto take = [&](const std::string& part) {
+    text += part;
+    if (text.size() <= most_held) return;
+    context.print(std::exchange(text, {}));
+    has_printed = true;
+    if (isResultLost()) context.cancel().cancel();
+  };
   CCTL_TRY(const Json end,
-           remote.masters.send({.make = make,
-                                .cancel = &context.cancel(),
-                                .is_stream = true,
-                                .on_output = [&](const std::string& part) { text += part; }}));
+           remote.masters.send(
+               {.make = make, .cancel = &context.cancel(), .is_stream = true, .on_output = take}));
   return RemoteOutput{std::move(text), end.at("exit")};
 }
 
@@ -79,9 +91,12 @@ void startLogsAt(WallTime since, serve::CommandCall& call) {
 }  // namespace
 
 Result<int> readThroughMaster(Context& context, Remote& remote, const std::string& upload_header) {
-  CCTL_TRY(const RemoteOutput output, fetchOutput(context, remote, upload_header));
-  context.print(output.text);
-  return output.exit;
+  constexpr size_t kMostHeld = 1U << 20;
+  const Result<RemoteOutput> output = fetchOutput(context, remote, upload_header, kMostHeld);
+  if (isResultLost()) return kExitOk;
+  CCTL_CHECK(output);
+  context.print(output->text);
+  return output->exit;
 }
 
 Result<int> changeThroughMaster(Context& context, Remote& remote) {
@@ -121,8 +136,14 @@ Result<int> followLogsThroughMaster(Context& context, Remote& remote) {
       startLogsAt(began, remote.call);
     return commandRequest({remote.call});
   };
-  const auto print = [&](const std::string& line) {
-    if (position.isNew(line)) context.print(line);
+  const auto print = [&](std::string_view lines) {
+    std::string fresh;
+    while (!lines.empty()) {
+      const std::string line(lines.substr(0, std::min(lines.find('\n'), lines.size() - 1) + 1));
+      lines.remove_prefix(line.size());
+      if (position.isNew(line)) fresh += line;
+    }
+    context.print(fresh);
     if (isResultLost()) context.cancel().cancel();
   };
   const Result<Json> end = remote.masters.send({.make = make,

@@ -4,10 +4,10 @@
 #include <cstdint>
 
 #include "base/text.h"
+#include "model/config/defaults.h"
 #include "model/config/lasting_files.h"
 #include "model/config/unset_keys.h"
 #include "model/core/units.h"
-#include "model/plan/first_batch.h"
 #include "model/render/render.h"
 
 namespace cctl {
@@ -26,7 +26,8 @@ Result<Batch> parseBatch(std::string_view text) {
 bool mayGrowBatches(const Manifest& manifest, const std::map<std::string, Template>& templates) {
   const auto names_instances = [](const SelectedVars& one) { return !one.instances.empty(); };
   return !setsKey(manifest, "upgrade.batch") && !manifest.stateful && !manifest.isGuest() &&
-         !manifest.isReplicaSet() && !isBuiltIn(manifest) && lastingPathsOf(manifest).empty() &&
+         !manifest.isReplicaSet() && !isBuiltIn(manifest.service) &&
+         lastingPathsOf(manifest).empty() &&
          std::ranges::none_of(manifest.vars_for, names_instances) &&
          !usesPeers(manifest, templates);
 }

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/append.h"
+#include "model/config/defaults.h"
 #include "model/config/master_service.h"
 #include "model/config/unset_keys.h"
 
@@ -29,13 +30,8 @@ std::vector<InstanceId> batchOf(const Wave& wave) {
 
 }  // namespace
 
-bool isBuiltIn(const Manifest& manifest) {
-  const std::string& name = manifest.service.str();
-  return name == kMasterService || name == kIngressService || name == kConsulService;
-}
-
 Millis watchOfRecovery(const Manifest& manifest) {
-  if (isBuiltIn(manifest)) return Millis(0);
+  if (isBuiltIn(manifest.service)) return Millis(0);
   return hasDefaultWatch(manifest) ? kFirstBatchWatch
                                    : std::min(manifest.upgrade.observe, kFirstBatchWatch);
 }
@@ -43,7 +39,7 @@ Millis watchOfRecovery(const Manifest& manifest) {
 void watchFirstBatch(const Manifest& manifest, const ServiceState& before, bool is_upgrade,
                      Plan& plan) {
   // A replica set has rules of its own.
-  if (!hasDefaultWatch(manifest) || manifest.isReplicaSet() || isBuiltIn(manifest)) return;
+  if (!hasDefaultWatch(manifest) || manifest.isReplicaSet() || isBuiltIn(manifest.service)) return;
   const auto is_batch = [](const Wave& wave) { return !batchOf(wave).empty(); };
   for (auto wave = plan.waves.begin(); wave != plan.waves.end(); ++wave) {
     const bool upgrades = is_upgrade && !itemsOf<StartStep>(planOf(wave->steps)).empty();

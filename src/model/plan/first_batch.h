@@ -14,9 +14,6 @@ namespace cctl {
 constexpr Millis kFirstBatchWatch{10'000};
 constexpr Millis kUncheckedObserve{5'000};  // without a readiness check
 
-// The masters, the ingress and the Consul agents, which run no program of the user's.
-bool isBuiltIn(const Manifest& manifest);
-
 // For how long a recovery is watched after its commit, in place of its first batch.
 Millis watchOfRecovery(const Manifest& manifest);
 

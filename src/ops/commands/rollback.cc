@@ -560,7 +560,8 @@ Result<RollbackOutcome> rollBackChange(Operation& operation, const DeployRequest
   CCTL_CHECK(found);
   if (!releases) return fail(releases.error());
   const bool is_plain = !version && change.empty();
-  if (is_plain) CCTL_CHECK(checkNotRolledBackYet(operation, request.service, processes, newest));
+  if (is_plain && operation.runtime().rules().refuses_second_rollback)
+    CCTL_CHECK(checkNotRolledBackYet(operation, request.service, processes, newest));
   if (!version && (openChangeOf(newest).changesSpec() ||
                    std::ranges::none_of(processes, &Earlier::is_unfinished)))
     outcome.change = changeToUndo(newest);

@@ -72,7 +72,7 @@ class Change {
   void note(const ServiceName& service, const VersionChange& versions);
 
   // From now on, a shim that answers no ping is given up before a request's deadline has passed.
-  void giveUpOnHungHosts() { is_impatient_ = true; }
+  void giveUpOnHungHosts() { is_impatient_ = operation_.runtime().rules().gives_up_on_hung_hosts; }
 
   // For decisions: the operation of the snapshot that was taken under the locks, or once that is
   // dropped, the live one. Drop it before the first change.

@@ -62,7 +62,8 @@ Result<void> containFailures(const Execution& run, const std::vector<InstanceFai
   }
   executeUndo(run, planUndoAlone(progress, reachable), progress);
   republishUnreached(run, failures, progress);
-  if (const std::optional<Error> stop = whyRecoveryStops(run.policy, progress))
+  if (const std::optional<Error> stop = whyRecoveryStops(run.policy, progress);
+      stop && run.operation.runtime().rules().stops_after_loss)
     progress.spent = stop;
   return {};
 }
@@ -224,7 +225,9 @@ Result<void> executeWhenSpared(const Execution& run, const Wave& wave, AnswerWat
 // Fails the instances that the wave would withdraw from a host that is known not to answer, so that
 // they stay published.
 Result<void> passLostHosts(const Execution& run, const Wave& wave, Progress& progress) {
-  if (!run.policy.is_supervised || takenDownBy(wave).empty()) return {};
+  if (!run.policy.is_supervised || takenDownBy(wave).empty() ||
+      !run.operation.runtime().rules().keeps_unreachable_published)
+    return {};
   const Plan part = planOf(wave.steps);
   Placement renewed = itemsOf<StartStep>(part);
   for (const OldGeneration& one : itemsOf<RestartStep>(part)) renewed.push_back(one.place());

@@ -88,6 +88,7 @@ void watchRecovery(const std::deque<Execution>& runs, std::span<const Planned> p
   const auto has_error = [](const PlanOutcome& one) { return one.error.has_value(); };
   if (longest == Millis(0) || std::ranges::any_of(outcomes, has_error)) return;
   Operation& operation = runs.front().operation;
+  if (!operation.runtime().rules().watches_recovery) longest = Millis(0);
   const Timer watch(operation.runtime(), longest);
   markAsWatching(runs, true);
   operation.reached("watch");

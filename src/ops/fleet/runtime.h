@@ -7,6 +7,7 @@
 
 #include "base/cancel.h"
 #include "base/clock.h"
+#include "ops/fleet/safety_rules.h"
 
 namespace cctl::ops {
 
@@ -26,6 +27,7 @@ class Runtime : public Clock {
   virtual void forEach(size_t count, size_t at_once, const std::function<void(size_t)>& work) = 0;
   // Calls `task` every `interval`, until it returns false.
   virtual std::unique_ptr<Ticker> every(Millis interval, std::function<bool()> task) = 0;
+  virtual SafetyRules rules() const { return {}; }
 };
 
 // Real time and threads.

@@ -297,6 +297,11 @@ Result<void> ShimClient::send(const std::string& frame, Deadline deadline,
       Error{Code::kUnreachable, endedText(host_, written.error().message), written.error().cause});
 }
 
+Result<void> ShimClient::Upload::resume() {
+  deadline_ = Deadline::in(kAfterHeartbeat);
+  return data("+");
+}
+
 Result<void> ShimClient::Upload::data(std::string_view bytes) {
   while (!bytes.empty()) {
     const std::string_view part = bytes.substr(0, 64 * 1024);

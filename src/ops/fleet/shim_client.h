@@ -35,6 +35,8 @@ class ShimClient {
    public:
     [[nodiscard]] Result<void> data(std::string_view bytes);
     [[nodiscard]] Result<void> end();
+    // Lets a request go on that waits for its reader, however long that has taken.
+    [[nodiscard]] Result<void> resume();
 
    private:
     friend class ShimClient;

@@ -2,10 +2,12 @@
 //
 // A command names its PlanKind, and policyOf() gives the row:
 //
-//   kind         instances that may fail  beyond that  hosts that may be lost  unfit host
-//   supervised kDeploy      upgrade.max_failures     undo (1)     max_unreachable (2)     refuse
-//   (3)  yes kRollback    the same as kDeploy, unless it is a recovery kMove        none undo all
-//   none                    refuse      yes kAddition    the same as kMove, unless it is a recovery
+// clang-format off
+//   kind         instances that may fail  beyond that  hosts that may be lost  unfit host  supervised
+//   kDeploy      upgrade.max_failures     undo (1)     max_unreachable (2)     refuse (3)  yes
+//   kRollback    the same as kDeploy, unless it is a recovery
+//   kMove        none                     undo all     none                    refuse      yes
+//   kAddition    the same as kMove, unless it is a recovery
 //   a recovery   see below                undo         any                     skip        yes
 //   kRestart     upgrade.max_failures     stop         max_unreachable (2)     -           yes
 //   kShrink      none                     undo all     any                     -           yes
@@ -13,6 +15,7 @@
 //   kRenewal     none                     undo all     none                    -           no
 //   kCleanup     none                     stop         none                    -           no
 //   kBestEffort  none                     stop         any                     -           no
+// clang-format on
 //
 //   (1) --no-rollback: stop.  (2) --skip-unreachable: any.  (3) --skip-unreachable: skip, unless
 //   the host refuses the release or fails `check`.
@@ -47,6 +50,8 @@
 //    Crashes on most hosts fail it (exit 5), and fewer exit 2. Ctrl-C, a lost host or a newer
 //    recovery ends the watch early. Nothing is undone. Only a whole watch makes a new spec good.
 // 7. It takes the lock from the leader's repair, and from an earlier recovery that only watches.
+// 8. An instance that it has passed gets no clients once half of the instances, and `min_serving`,
+//    serve the target. The leader and `sync` keep trying to replace it.
 #pragma once
 
 #include <optional>

@@ -203,6 +203,8 @@ PlanInput planInputOf(const Snapshot& snapshot, const Intent& intent) {
   input.only_adds = intent.isAddition();
   input.is_recovery = intent.is_recovery;
   if (!intent.isMove()) input.batch = batchRuleOf(intent);
+  input.batch.grows &=
+      std::ranges::none_of(snapshot.compared, &ObservedInstance::has_lasting_files);
   input.canary_only = intent.canary_only;
   if (input.canary_only && !intent.force && !snapshot.desired.rolling_to.empty())
     for (const ObservedInstance& one : snapshot.compared)

@@ -95,22 +95,34 @@ class Follower {
 }  // namespace
 
 Result<void> PositionedLines::onFrame(const protocol::Frame& frame) {
+  shim_waits_ = false;
   if (frame.kind != protocol::FrameKind::kItem) {
-    held_ = frame.payload;
-    if (!request_.positions) on_bytes_(held_);
+    if (request_.positions)
+      held_ = frame.payload;
+    else
+      on_bytes_(frame.payload);
     return {};
   }
-  CCTL_TRY(request_.from, protocol::decodeReply<protocol::LogPosition>(frame.payload));
-  on_bytes_(held_);
+  CCTL_TRY(const auto item, protocol::decodeReply<protocol::LogsItem>(frame.payload));
+  request_.from = static_cast<const protocol::LogPosition&>(item);
+  shim_waits_ = item.waits;
+  if (item.is_at_present || item.waits) {
+    if (on_mark_) on_mark_(item);
+  } else {
+    on_bytes_(held_);
+  }
   return {};
 }
 
 Result<void> streamLogs(HostPool& fleet, const HostName& host, protocol::LogsRequest request,
-                        const std::function<void(std::string_view)>& on_bytes) {
+                        const std::function<void(std::string_view)>& on_bytes,
+                        const OnLogMark& on_mark) {
   request.positions = request.follow;
-  PositionedLines lines(request, on_bytes);
-  const auto on_item = [&](const protocol::Frame& frame, ShimClient::Upload&) {
-    return lines.onFrame(frame);
+  PositionedLines lines(request, on_bytes, on_mark);
+  const auto on_item = [&](const protocol::Frame& frame,
+                           ShimClient::Upload& upload) -> Result<void> {
+    CCTL_CHECK(lines.onFrame(frame));
+    return lines.shimWaits() ? upload.resume() : Result<void>();
   };
   return Follower(fleet, host).run(request, request.follow, on_item);
 }

@@ -11,20 +11,28 @@
 
 namespace cctl::ops {
 
+// Gets each item of a request with `window` that marks the present or the end of the window. The
+// shim goes on once it has returned.
+using OnLogMark = std::function<void(const protocol::LogsItem&)>;
+
 // The frames of one `logs` request, over as many connections as it takes. Lines are given on only
 // once the position behind them has come: a connection that ends between the two repeats the lines.
 class PositionedLines {
  public:
-  // Both must outlive it. `request.from` is kept where the next connection has to go on.
+  // The first two must outlive it. `request.from` is kept where the next connection has to go on.
   PositionedLines(protocol::LogsRequest& request,
-                  const std::function<void(std::string_view)>& on_bytes)
-      : request_(request), on_bytes_(on_bytes) {}
+                  const std::function<void(std::string_view)>& on_bytes, OnLogMark on_mark = {})
+      : request_(request), on_bytes_(on_bytes), on_mark_(std::move(on_mark)) {}
   [[nodiscard]] Result<void> onFrame(const protocol::Frame& frame);
+  // Whether the last frame has ended a window.
+  bool shimWaits() const { return shim_waits_; }
 
  private:
   protocol::LogsRequest& request_;
   const std::function<void(std::string_view)>& on_bytes_;
+  const OnLogMark on_mark_;
   std::string held_;
+  bool shim_waits_ = false;
 };
 
 // Lines "TIME STREAM TEXT\n" as the shim kept them, in chunks that may cut a line. Blocks until the
@@ -33,7 +41,8 @@ class PositionedLines {
 // again. `on_bytes` is called on this thread. The host must have been begun.
 [[nodiscard]] Result<void> streamLogs(HostPool& fleet, const HostName& host,
                                       protocol::LogsRequest request,
-                                      const std::function<void(std::string_view)>& on_bytes);
+                                      const std::function<void(std::string_view)>& on_bytes,
+                                      const OnLogMark& on_mark = {});
 
 // A program's own log files, by the same rules. `lines` are whole lines, and may be empty.
 using OnLogFilePart = std::function<void(const protocol::LogFilePart&, std::string_view lines)>;

@@ -36,7 +36,7 @@ Result<std::vector<const Manifest*>> findGuardedRestarts(Operation& operation,
   CCTL_TRY(const ServiceMap* services, servicesAsDeployed(operation));
   for (const Manifest* manifest : restartingWithMinimum(*services, service)) {
     if (restartsByDefault(*manifest, service) &&
-        (planned.intent.is_rollback || !planned.intent.isRollout()))
+        (planned.intent.isRollback() || !planned.intent.isRollout()))
       continue;
     CCTL_TRY(const Snapshot snapshot, readService(operation, manifest->service));
     CCTL_TRY(const auto counts, countChanges(operation, *manifest, followersOf(snapshot), service,

@@ -78,13 +78,17 @@ ObservedPeers askAllPeers(Operation& operation, Snapshot snapshot,
   return {std::move(snapshot), std::move(serving)};
 }
 
+// Whether the instance counts as serving without a report from its host: another host can connect
+// to it, or no host has answered, so that nothing speaks against its endpoint.
+bool isPresumedServing(const ObservedPeers& peers, const InstanceId& id) {
+  return peers.serving.contains(id) ||
+         (peers.snapshot.hosts.empty() &&
+          servingOf(peers.snapshot.endpointOf(id.index), nullptr) != Serving::kOut);
+}
+
 // Whether the instance's process could answer clients. Its endpoint is ignored, because it may be
-// withdrawn already. If no host has answered, nothing speaks against a published one.
-bool couldServe(const ObservedPeers& peers, const InstanceId& id) {
-  const Snapshot& snapshot = peers.snapshot;
-  if (peers.serving.contains(id)) return true;
-  if (snapshot.hosts.empty())
-    return servingOf(snapshot.endpointOf(id.index), nullptr) != Serving::kOut;
+// withdrawn already.
+bool couldServe(const Snapshot& snapshot, const InstanceId& id) {
   return std::ranges::any_of(snapshot.generations(), [&](const ObservedInstance& one) {
     return one.id == id && one.turn() != StopTurn::kBroken;
   });
@@ -162,12 +166,16 @@ Result<std::optional<Shortfall>> askPeers(const Execution& run,
   Dip dip{{}, peers.serving};
   for (const InstanceId& id : leaving) {
     dip.left.erase(id);
-    if (couldServe(peers, id)) dip.stopped.push_back(id);
+    if (couldServe(peers.snapshot, id) ||
+        (run.operation.runtime().rules().keeps_unreachable_published &&
+         isPresumedServing(peers, id)))
+      dip.stopped.push_back(id);
   }
   return findShortfall(peers.snapshot, run.manifest(), dip, keeps, progress.failed());
 }
 
 bool mayStillServe(const Execution& run, const InstanceId& id, const Progress& progress) {
+  if (!run.operation.runtime().rules().keeps_unreachable_published) return false;
   const auto endpoint = std::ranges::find(progress.published, id, &Endpoint::instance);
   if (endpoint == progress.published.end() || !progress.before.serving.contains(id) ||
       progress.results.stopped.contains(id) || progress.results.down.contains(id) ||

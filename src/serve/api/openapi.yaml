@@ -700,6 +700,7 @@ components:
         core: {type: boolean}
         core_file: {type: string, description: "The path of the core on the host, if the shim has kept it"}
         stopped_for: {type: string}
+        stop_cause: {type: string, enum: [liveness, memory, other]}
         uptime: {type: integer}
         last_lines: {type: array, items: {type: string}}
     Instance:

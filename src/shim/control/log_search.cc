@@ -36,7 +36,7 @@ class LogSearch final : public Request, public std::enable_shared_from_this<LogS
         responder_(std::move(responder)),
         filter_(request),
         wanted_(static_cast<size_t>(std::max(request.lines, 0))),
-        is_counting_(request.searches() && !request.from && wanted_ > 0),
+        is_counting_(request.searches() && !request.from && !request.takes_all && wanted_ > 0),
         start_(findStart()),
         end_(log_->tail(0)),
         position_(start_),
@@ -61,8 +61,13 @@ class LogSearch final : public Request, public std::enable_shared_from_this<LogS
   }
 
  private:
-  bool takesAll() const { return request_.searches() && request_.lines == protocol::kAllLines; }
+  bool takesAll() const { return request_.searches() && request_.takes_all; }
   bool isWindowFull() const { return request_.window > 0 && sent_ >= request_.window; }
+  size_t partSize() const {
+    constexpr size_t kSmallestPart = 32U << 10;
+    if (is_counting_ || request_.window == 0) return protocol::kMaxDataPayload;
+    return std::clamp<size_t>(request_.window, kSmallestPart, protocol::kMaxDataPayload);
+  }
 
   LogFile::Position findStart() const {
     if (request_.from) return *request_.from;
@@ -80,7 +85,7 @@ class LogSearch final : public Request, public std::enable_shared_from_this<LogS
     is_waking_ = false;
     if (responder_.congested() || isWindowFull()) return;
     bool is_gap = false;
-    const std::string bytes = log_->read(position_, protocol::kMaxDataPayload, &is_gap);
+    const std::string bytes = log_->read(position_, partSize(), &is_gap);
     const std::string lines = filter_->select(is_gap ? "\n" : std::string_view(bytes), secrets_());
     has_gap_ |= is_gap;
     const bool is_at_present = bytes.empty() || filter_->isPastEnd() || hasPassedFormerEnd();

@@ -21,7 +21,6 @@ using protocol::RestartWhen;
 constexpr Millis kClearWithin{2'000};   // what survives SIGKILL for this long hangs in the kernel
 constexpr Millis kAbortWithin{5'000};   // for a handler of SIGABRT, such as one that prints a trace
 constexpr Millis kStacksWithin{2'000};  // for a JVM to print its thread dump
-constexpr char kStoppedForLiveness[] = "its liveness check failed: ";
 constexpr Millis kDumpWithin{300'000};
 constexpr Millis kDumpPoll{1'000};
 constexpr Millis kLeastWaitAfterAdoption{1'000};
@@ -236,7 +235,7 @@ class LifecycleStep {
     countReadyTime();
     attempt_.is_hung = spec_.leavesCores() && !repeatsHang();
     attempt_.awaits_stacks = in_.signals.prints_stacks;
-    stopForFault(kStoppedForLiveness + seen.answer);
+    stopForFault(protocol::kStoppedForLiveness + seen.answer, protocol::StopCause::kLiveness);
     attempt_.problem = "unhealthy: " + seen.answer;
   }
 
@@ -247,7 +246,7 @@ class LifecycleStep {
                     humanSize(spec_.restart.memory_above.value_or(0)), humanSize(seen.bytes));
     journal(EventKind::kUnhealthy, problem);
     countReadyTime();
-    stopForFault(problem);
+    stopForFault(problem, protocol::StopCause::kMemory);
   }
 
   void handle(const on::ReleaseAltered& altered) {
@@ -285,7 +284,9 @@ class LifecycleStep {
     stopForFault(problem);
   }
 
-  void stopForFault(const std::string& problem) {
+  void stopForFault(const std::string& problem,
+                    protocol::StopCause cause = protocol::StopCause::kOther) {
+    attempt_.stop_cause = cause;
     attempt_.problem = attempt_.stopped_for = problem;
     stopFor(StopReason::kFault);
   }
@@ -324,7 +325,7 @@ class LifecycleStep {
     if (attempt_.skipped_grace) return abortMain();
     attempt_.is_saving = in_.signals.may_save && spec_.saving_grace > spec_.stop_grace &&
                          !process_->pre_start &&
-                         !attempt_.stopped_for.starts_with(kStoppedForLiveness);
+                         attempt_.stop_cause != protocol::StopCause::kLiveness;
     enter(Phase::kStopping, grace());
     emit(act::Signal{.number = spec_.stop_signal, .main_only = stopsMainFirst()});
     emit(act::Signal{SIGCONT});  // a suspended process would not see the signal
@@ -351,7 +352,7 @@ class LifecycleStep {
 
   // A series of hangs leaves one core, so that it does not displace the cores of crashes.
   bool repeatsHang() const {
-    return state_.last_exit && state_.last_exit->stopped_for.starts_with(kStoppedForLiveness) &&
+    return state_.last_exit && state_.last_exit->stopCause() == protocol::StopCause::kLiveness &&
            in_.now - attempt_.ready_at < protocol::CrashSeries::kStableAfter;
   }
 
@@ -785,6 +786,7 @@ class LifecycleStep {
     report.restarts = record_.restarts;
     report.out_of_memory &= state_.stop_reason == StopReason::kNone;
     report.stopped_for = redacted(attempt_.stopped_for);
+    if (!report.stopped_for.empty()) report.stop_cause = attempt_.stop_cause;
     for (std::string& line : report.last_lines) line = redacted(line);
     return report;
   }

@@ -39,6 +39,7 @@ struct StartAttempt {
   std::string problem;
   std::string probe_answer;
   std::string stopped_for;
+  protocol::StopCause stop_cause = protocol::StopCause::kOther;
   std::vector<std::string> taken_ports;
   SteadyTime ready_at{};
   bool may_have_notified = false;  // READY=1 may have been sent while no shim listened

@@ -101,7 +101,7 @@ Result<std::shared_ptr<ops::HostPool>> Job::hosts(const Inventory& inventory,
                                                   bool) {
   const std::vector<std::string>& words = options_.arguments;
   const bool unfenced = std::find(words.begin(), words.end(), "--without-quorum") != words.end();
-  processes_.push_back(openProcess(world_, {inventory, identity_, run_options_, unfenced, &events,
+  processes_.push_back(openProcess(world_, {inventory, identity_, options_.run, unfenced, &events,
                                             cancel, [this](Millis time) { waitUntil(time); }}));
   return processes_.back();
 }

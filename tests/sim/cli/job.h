@@ -16,6 +16,7 @@ struct JobOptions {
   // The job is held before this step (from 1; 0: none) of those with this name (empty: any).
   int hold_at = 0;
   std::string hold_name;
+  RunOptions run;
 };
 
 // A standard stream of a job, kept in memory.
@@ -64,7 +65,6 @@ class Job final : private cli::Backend {
   World& world_;
   JobOptions options_;
   ops::Identity identity_;
-  RunOptions run_options_;
   CancelToken cancel_;
   std::vector<std::shared_ptr<OpenProcess>> processes_;  // `play` has one for each step
   std::vector<std::string> steps_;

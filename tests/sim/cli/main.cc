@@ -62,6 +62,37 @@ bool isPortTaken(const FakeHost& host, const protocol::GenerationSpec& spec) {
   return false;
 }
 
+// The hosts of the processes that a client reaches through the endpoints that its host has.
+std::set<std::string> hostsServing(const World& world, const FakeHost& client,
+                                   const std::string& service) {
+  std::set<std::string> hosts;
+  const auto known = client.names.find(service);
+  if (known == client.names.end()) return hosts;
+  for (const Json& one : Json::parse(known->second.endpoints.text)) {
+    const FakeHost& host = world.hosts.at(one.at("host").get<std::string>());
+    const auto ports = one.at("ports").get<std::map<std::string, int>>();
+    for (const auto& [ref, instance] : host.instances)
+      for (const auto& [number, generation] : instance.generations)
+        if (one.at("state") == "ready" && host.powered && ref.service == service &&
+            generation.ready() && generation.ports == ports)
+          hosts.insert(host.name);
+  }
+  return hosts;
+}
+
+// Its sshd still answers, so no keepalive ends the wait.
+void hangShim(FakeHost& host) {
+  host.frozen = true;
+  host.silence_noticed_after = Millis(75'000);
+}
+
+const std::map<std::string, bool ops::SafetyRules::*> kRules = {
+    {"stops_after_loss", &ops::SafetyRules::stops_after_loss},
+    {"keeps_unreachable_published", &ops::SafetyRules::keeps_unreachable_published},
+    {"watches_recovery", &ops::SafetyRules::watches_recovery},
+    {"refuses_second_rollback", &ops::SafetyRules::refuses_second_rollback},
+    {"gives_up_on_hung_hosts", &ops::SafetyRules::gives_up_on_hung_hosts}};
+
 class Driver {
  public:
   explicit Driver(int host_count) : world_(host_count), scheduler_(world_) {
@@ -86,19 +117,38 @@ class Driver {
     const std::string what = request.at("do");
     if (what == "start")
       return scheduler_.add({request.at("arguments"), request.at("ci_job"), request.at("hold_at"),
-                             request.at("hold_name")});
+                             request.at("hold_name"), run_options_});
     if (what == "follow") return follow(scheduler_.job(request.at("job")), request);
     if (what == "events") return events_;
+    if (what == "take-losses") return std::exchange(losses_, Json::array());
+    if (what == "now") return world_.now.count();
     if (what == "inspect") return inspect(world_.host(request.at("host")));
     if (what == "signal")
       scheduler_.job(request.at("job")).signal(request.at("signal"));
     else if (what == "release")
       scheduler_.job(request.at("job")).release();
+    else if (what == "record-losses")
+      recordLosses(request.at("service"), request.at("host"));
+    else if (what == "drop-rule")
+      run_options_.rules.*kRules.at(request.at("rule").get<std::string>()) = false;
     else if (what == "sleep")
       scheduler_.advance(Millis(request.at("ms").get<int>()), [] { return false; });
     else
       afflict(world_.host(request.at("host")), what, request);
     return nullptr;
+  }
+
+  // From now on, notes each request of a command after which a client on `client_host` reaches
+  // fewer instances than just before it.
+  void recordLosses(const std::string& service, int client_host) {
+    run_options_.around_change = [this, service, client_host](const Effect& effect, bool is_done) {
+      const std::set<std::string> now = hostsServing(world_, world_.host(client_host), service);
+      const std::set<std::string> before = std::exchange(serving_, now);
+      if (is_done && now.size() < before.size())
+        losses_.push_back({{"effect", effect.op + " " + effect.subject + " on " + effect.host},
+                           {"before", before},
+                           {"after", now}});
+    };
   }
 
   // Lets time pass until the job ends or is held or, with "until_output", has written something.
@@ -121,6 +171,12 @@ class Driver {
       host.cut = what == "cut";
     else if (what == "end-sessions")
       ++host.sessions;
+    else if (what == "lose-ssh")
+      host.frozen = true;
+    else if (what == "hang-shim")
+      hangShim(host);
+    else if (what == "mend-disk")
+      host.bad_disk = false;
     else if (what == "power-off")
       host.powerOff();
     else if (what == "boot")
@@ -189,6 +245,9 @@ class Driver {
   World world_;
   Scheduler scheduler_;
   Json events_ = Json::array();
+  RunOptions run_options_;  // of each further command
+  std::set<std::string> serving_;
+  Json losses_ = Json::array();
 };
 
 }  // namespace

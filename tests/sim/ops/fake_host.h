@@ -187,6 +187,8 @@ struct FakeHost {
   bool powered = true;
   bool cut = false;
   bool frozen = false;  // its shim answers nothing
+  // By SSH's keepalive. If only the shim hangs, a request waits for its own deadline instead.
+  Millis silence_noticed_after{15'000};
   bool disk_full = false;
   bool bad_disk = false;  // every program, check and hook crashes at its start
   bool shim_runs = true;

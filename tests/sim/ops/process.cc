@@ -20,7 +20,6 @@ using ops::Need;
 constexpr Millis kEffectTime{1};
 constexpr Millis kStartPoll{20};
 constexpr Millis kConnectTimeout{5'000};
-constexpr Millis kSilenceNoticed{15'000};
 constexpr Millis kQuorumTimeout{3'000};
 // What a register access adds to its key and value, and to how many members it goes.
 constexpr size_t kAcceptorOverhead = 150;
@@ -57,6 +56,7 @@ class SimProcess final : public OpenProcess, public ops::EventSink {
         outer_cancel_(setup.cancel) {
     runtime_.wait_until = std::move(setup.wait_until);
     runtime_.interleave = options_.interleave;
+    runtime_.safety_rules = options_.rules;
   }
 
   const Outcome& outcome() const override { return outcome_; }
@@ -200,6 +200,12 @@ class SimProcess final : public OpenProcess, public ops::EventSink {
         world_.hosts.at(host.str()).reachable())
       return;
     std::exchange(slot->second.result, fail(why)).value()->shim->close(why.message);
+  }
+
+  void abandonHung(Millis patience) override {
+    for (const auto& [host, since] : std::map(silent_since_))
+      if (world_.now - since >= patience)
+        abandonIfSilent(host, {Code::kUnreachable, host.str() + ": no answer to a ping"});
   }
 
   bool isNews(const HostName& host) override { return reported_.insert(host).second; }
@@ -347,7 +353,9 @@ class SimProcess final : public OpenProcess, public ops::EventSink {
       return askLeader(to.host, protocol::decode<protocol::LeaderQuestion>(request).value());
     if (auto probed = probeNeighbor(world_, to.host, request)) return *probed;
     electPrimaries(world_);
+    if (changes && options_.around_change) options_.around_change(effect, false);
     Answer answer = to.host.handle(request, world_.wall(), world_.programs);
+    if (changes && options_.around_change) options_.around_change(effect, true);
     if (changes)
       log(fmt::format("{}: {} {}{}", effect.host, op, effect.subject,
                       answer.accepted ? "" : " (refused)"));
@@ -373,9 +381,11 @@ class SimProcess final : public OpenProcess, public ops::EventSink {
   Result<void> checkConnected(FakeConnection& to) {
     if (to.sessionEnded()) {
       // The command itself may close the connection meanwhile.
-      for (const ops::Timer wait(runtime_, kSilenceNoticed);
-           !to.host.reachable() && !wait.passed() && !to.shim->failure();)
+      const ops::Timer wait(runtime_, to.host.silence_noticed_after);
+      silent_since_[to.name] = world_.now;
+      while (!to.host.reachable() && !wait.passed() && !to.shim->failure())
         runtime_.advance(Millis(1'000));
+      silent_since_.erase(to.name);
       to.link_failure = Error{Code::kUnreachable, to.host.name + ": connection lost"};
       return fail(*to.link_failure);
     }
@@ -441,6 +451,7 @@ class SimProcess final : public OpenProcess, public ops::EventSink {
   std::map<HostName, Slot> slots_;
   std::vector<std::unique_ptr<HostConnection>> connections_;
   std::set<HostName> reported_;
+  std::map<HostName, Millis> silent_since_;  // a request waits for them
   std::set<std::string> afflicted_;
   std::set<std::string> superseded_;  // locks that another process took while this one was paused
   bool has_new_fault_ = false;        // it came with the current effect

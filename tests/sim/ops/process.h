@@ -2,6 +2,7 @@
 // time, injects faults, checks the invariants after every effect, and keeps a trace.
 #pragma once
 
+#include "ops/fleet/safety_rules.h"
 #include "sim/ops/commands.h"
 #include "sim/ops/world.h"
 
@@ -41,6 +42,9 @@ struct RunOptions {
   bool by_colleague = false;  // all other commands are by one person
   std::string pipeline{};     // if set, the command is a job of it, on a new runner
   Interleave interleave{};    // needs `wait_until`
+  ops::SafetyRules rules{};   // a mutant lacks one
+  // Called just before a host answers a changing request, and again just after that.
+  std::function<void(const Effect&, bool is_done)> around_change{};
 };
 
 struct Outcome : Report {

@@ -53,6 +53,8 @@ class SimRuntime final : public ops::Runtime {
     return std::make_unique<Handle>(tasks_, tasks_.begin());
   }
 
+  ops::SafetyRules rules() const override { return safety_rules; }
+
   // Lets time pass without running the repeating tasks.
   void pass(Millis duration) {
     if (wait_until)
@@ -79,6 +81,7 @@ class SimRuntime final : public ops::Runtime {
   // Set if other processes run meanwhile. Returns when the world's time has reached the argument.
   std::function<void(Millis)> wait_until;
   Interleave interleave;
+  ops::SafetyRules safety_rules;
   size_t round_trips = 0;      // on the longest chain of requests so far
   bool dead = false;           // the process was killed, so its waits end at once
   bool in_background = false;  // a repeating task is running

@@ -3,86 +3,63 @@
 #include <doctest/doctest.h>
 
 #include <algorithm>
+#include <thread>
 
 using namespace cctl;
 using namespace cctl::cli;
 
 namespace {
 
-WallTime atSecond(int second) { return WallTime(Millis(second * 1000)); }
+std::string lineAtSecond(int second, const std::string& text) {
+  return formatTimeFixed(WallTime(Millis(second * 1000))) + " O " + text + "\n";
+}
 
+// `text` has the last letter of each line.
 struct MergedLogs {
   std::string text;
-  LogMerger merger{2, [this](size_t, const std::string& line) { text += line; }};
-};
-
-// A log with one line in each of the seconds 1 to `size`.
-struct NumberedLog {
-  int size;
-  std::vector<int> requests{};
-
-  LogBacklog since(int second, int limit) {
-    const auto read = [this](int count, const OnLogLine& on_line) -> Result<void> {
-      requests.push_back(count);
-      for (int i = std::max(1, size - count + 1); i <= size; ++i) on_line({atSecond(i), ""});
-      return {};
-    };
-    return readLogSince(read, atSecond(second), limit).value();
-  }
+  LogMerger merger{2, {[this](size_t, std::string_view line) { text += line.back(); }, [] {}}};
 };
 
 }  // namespace
 
-TEST_CASE("logs: chunks become lines, and a line without a time takes the previous one") {
-  std::vector<LogLine> lines;
-  LogSplitter splitter([&](LogLine line) { lines.push_back(std::move(line)); });
-  splitter.add("1970-01-01T00:00:05.000Z O o");
-  splitter.add("ne\n\nno time");
-  CHECK(lines.size() == 2);
-  splitter.finish();
-  REQUIRE(lines.size() == 3);
-  CHECK(lines[0].text == "1970-01-01T00:00:05.000Z O one");
-  CHECK(lines[2].text == "no time");
-  CHECK((lines[2].time == atSecond(5)));
-}
-
-TEST_CASE("logs: --since asks for more lines only until it has passed the time") {
-  NumberedLog log{50'000};
-  CHECK(log.since(49'991, kMostLogLines).lines.size() == 10);
-  CHECK(log.requests == std::vector<int>{1'000});
-  const LogBacklog more = log.since(48'001, kMostLogLines);
-  CHECK(more.lines.size() == 2'000);
-  CHECK_FALSE(more.reached_limit);
-  CHECK(log.requests == std::vector<int>{1'000, 1'000, 10'000});
-}
-
-TEST_CASE("logs: --since stops at the start of the log and at the limit") {
-  NumberedLog log{1'500};
-  CHECK(log.since(1, kMostLogLines).lines.size() == 1'500);
-  const LogBacklog limited = log.since(1, 1'200);
-  CHECK(limited.lines.size() == 1'200);
-  CHECK(limited.reached_limit);
-  CHECK(log.since(1, 0).lines.empty());
-}
-
-TEST_CASE("logs: existing lines are merged by time, and later ones pass at once") {
+TEST_CASE("logs: a line comes as soon as no log can have an earlier one") {
   MergedLogs logs;
-  logs.merger.add(1, {atSecond(2), "b"});
-  logs.merger.add(1, {atSecond(5), "e"});
-  logs.merger.caughtUp(1);
-  logs.merger.add(0, {atSecond(1), "a"});
-  logs.merger.add(0, {atSecond(4), "c"});
-  logs.merger.add(0, {atSecond(1), "d"});  // its clock was set back
+  logs.merger.add(1, lineAtSecond(2, "b") + lineAtSecond(5, "e"));
   CHECK(logs.text.empty());
+  logs.merger.add(0, lineAtSecond(1, "a") + lineAtSecond(4, "c"));
+  CHECK(logs.text == "abc");
+  logs.merger.add(0, lineAtSecond(1, "d"));  // its clock was set back
   logs.merger.caughtUp(0);
   CHECK(logs.text == "abcde");
-  logs.merger.add(0, {atSecond(1), "f"});
+  logs.merger.caughtUp(1);
+  logs.merger.add(0, lineAtSecond(1, "f"));
   CHECK(logs.text == "abcdef");
+}
+
+TEST_CASE("logs: chunks become lines, and a line without a time stays behind the previous one") {
+  MergedLogs logs;
+  logs.merger.add(1, lineAtSecond(4, "a") + lineAtSecond(6, "d"));
+  logs.merger.finish(1);
+  const std::string bytes = lineAtSecond(5, "b") + "no time c";
+  for (const char byte : bytes) logs.merger.add(0, std::string_view(&byte, 1));
+  CHECK(logs.text == "ab");
+  logs.merger.finish(0);
+  CHECK(logs.text == "abcd");
+}
+
+TEST_CASE("logs: a log that is ahead waits until the others have reached it") {
+  MergedLogs logs;
+  std::jthread ahead([&] {
+    logs.merger.add(0, lineAtSecond(2, "b"));
+    logs.merger.awaitRoom(0, 0);
+    CHECK(logs.text == "ab");
+  });
+  logs.merger.add(1, lineAtSecond(1, "a") + lineAtSecond(3, "c"));
 }
 
 TEST_CASE("logs: a silent host does not hold back the others for ever") {
   MergedLogs logs;
-  logs.merger.add(0, {atSecond(1), "a"});
+  logs.merger.add(0, lineAtSecond(1, "a"));
   logs.merger.releaseWithin(Millis(0));
   CHECK(logs.text == "a");
 }

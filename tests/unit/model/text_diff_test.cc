@@ -19,3 +19,11 @@ TEST_CASE("changes that are far apart are two hunks; a missing last newline is t
   CHECK(unifiedDiff("a", "b", "A\n1\n2\n3\n4\n5\n6\nB\n", "a\n1\n2\n3\n4\n5\n6\nb\n") ==
         "--- a\n+++ b\n@@ -1,8 +1,8 @@\n-A\n+a\n 1\n 2\n 3\n 4\n 5\n 6\n-B\n+b\n");
 }
+
+TEST_CASE("two changed lines of a long file give two hunks, and not the whole file") {
+  std::string middle;
+  for (int i = 0; i < 6'000; ++i) middle += std::to_string(i) + "\n";
+  CHECK(unifiedDiff("a", "b", "A\n" + middle + "B\n", "a\n" + middle + "b\n") ==
+        "--- a\n+++ b\n@@ -1,4 +1,4 @@\n-A\n+a\n 0\n 1\n 2\n"
+        "@@ -5999,4 +5999,4 @@\n 5997\n 5998\n 5999\n-B\n+b\n");
+}

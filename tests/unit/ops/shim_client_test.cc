@@ -6,6 +6,7 @@
 
 #include "protocol/names.h"
 #include "protocol/releases.h"
+#include "protocol/session.h"
 
 using namespace cctl;
 using namespace cctl::ops;
@@ -203,4 +204,30 @@ TEST_CASE("a request that nobody waits for is answered by a call, exactly once w
   silent->send<protocol::NamesReply>(protocol::NamesRequest{}, count);
   silent.reset();
   CHECK(failures == 4);
+}
+
+TEST_CASE("a shim that owes an answer is hung only if it answers no ping") {
+  bool answers_pings = true;
+  const auto client = clientOf([&](FakeStream& stream, const Frame& frame) {
+    if (frame.kind != FrameKind::kRequest) return;
+    if (frame.payload != protocol::encodeRequest(protocol::PingRequest{}))
+      stream.say(FrameKind::kItem, frame.id, "{}");
+    else if (answers_pings)
+      stream.say(FrameKind::kReply, frame.id, "{}");
+  });
+  std::vector<bool> verdicts;
+  const auto check_repeatedly = [&] {
+    bool is_hung = false;
+    for (int i = 0; i < 4; ++i) is_hung |= client->findHang(Millis(0)).has_value();
+    verdicts.push_back(is_hung);
+  };
+  const auto during_request = [&](const Frame&, ShimClient::Upload&) -> Result<void> {
+    check_repeatedly();
+    answers_pings = false;
+    check_repeatedly();
+    return fail(Code::kCancelled, "enough");
+  };
+  CHECK_FALSE(client->call<protocol::Empty>(protocol::NamesRequest{}, Deadline::never(), nullptr,
+                                            during_request));
+  CHECK(verdicts == std::vector{false, true});
 }
