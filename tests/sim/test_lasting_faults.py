@@ -33,5 +33,36 @@ class LastingFaults(unittest.TestCase):
         self.check_seeds(os.environ.get("FAULT_SEEDS", "5-1000" if IS_FULL else "5-150"))
 
 
+class Mutants(unittest.TestCase):
+    """Each story holds with all rules, and the oracle must notice if one of ops/fleet/safety_rules.h is missing."""
+
+    def check(self, rule, harm, story):
+        broken, log = live_day(story)
+        self.assertFalse(broken, "\n" + log)
+        broken, log = live_day(story, without_rule=rule)
+        self.assertIn(harm, [one.partition(":")[0] for one in broken], "\n" + log)
+
+    def test_a_rollback_that_has_cost_an_instance_stops(self):
+        self.check("stops_after_loss", "fewer",
+                   Story("plain", 3, "order: stop-first", "no new start anywhere", 0, "nowhere", False, "rollback"))
+
+    def test_a_rollback_that_loses_ssh_leaves_the_instances_published(self):
+        self.check("keeps_unreachable_published", "outage",
+                   Story("plain", 2, "order: stop-first", "lost SSH to all", 0, "nowhere", False, "rollback", 8))
+
+    def test_a_hotfix_that_crashes_late_fails_and_one_rollback_passes_it(self):
+        self.check("watches_recovery", "untrue",
+                   Story("plain", 3, "order: start-first", "stopped", 0, "everywhere", False, "late hotfix"))
+
+    def test_a_second_rollback_changes_nothing(self):
+        self.check("refuses_second_rollback", "back",
+                   Story("plain", 3, "order: start-first", "stopped", 0, "nowhere", False, "rollback",
+                         has_colleague=True))
+
+    def test_a_rollback_gives_up_on_a_shim_that_hangs(self):
+        self.check("gives_up_on_hung_hosts", "slow",
+                   Story("plain", 3, "order: start-first", "hung shim", 1, "nowhere", False, "rollback", 8))
+
+
 if __name__ == "__main__":
     unittest.main()

@@ -48,6 +48,12 @@ std::string escaped(std::string_view text, Matches matches,
   std::string safe;
   safe.reserve(text.size());
   while (!text.empty()) {
+    // Logs are large, and nearly all of their bytes are printable ASCII.
+    size_t plain = 0;
+    while (plain < text.size() && text[plain] >= ' ' && text[plain] <= '~') ++plain;
+    safe += text.substr(0, plain);
+    text.remove_prefix(plain);
+    if (text.empty()) break;
     const std::string_view character = firstCharacter(text);
     if (matches(character))
       safe += escape(character);

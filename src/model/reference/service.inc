@@ -1896,7 +1896,7 @@ R"json({
      "pattern": "^([1-9][0-9]{0,3}|10000|[1-9][0-9]?%|100%)$"
     },
     "batch": {
-     "description": "The instances that are replaced at a time. A percentage is rounded down, to at least one instance. Default: `1`.",
+     "description": "The instances that are replaced at a time. A percentage is rounded down, to at least one instance. Default: one instance first; then 25% if they start first, and 10% if they stop first.",
      "type": [
       "integer",
       "string"

@@ -58,6 +58,48 @@ class Outage(SimulatedFaults):
         self.assertIn("clusterctl stop api/2", advice)
         self.assertEqual([one for one in advice if "rollback" in one], [])
 
+    def test_an_applications_hotfix_passes_the_full_host_of_its_only_worker(self):
+        self.application()
+        self.c.bed.ask("fill-disk", host=2)
+        self.crash("app-web", "2")
+        self.assertIn("app-worker", self.c.run("deploy", "app", "3", check=2).stdout)
+        self.assertEqual(self.c.versions("app-web")[0], "3")
+
+    def test_an_instance_that_a_rollback_has_passed_is_replaced_before_it_gets_clients(self):
+        self.deployed("api", "1", "2")
+        self.c.bed.ask("break-disk", host=2)
+        self.crash("api", "2")
+        self.c.run("rollback", "api", check=2)
+        self.c.bed.ask("mend-disk", host=2)
+        self.c.run("sync")
+        self.assertEqual(self.c.versions("api"), ["1", "1"])
+
+    def test_a_second_rollback_is_refused_and_names_both_directions(self):
+        self.deployed("api", "1", "2", "3")
+        self.c.run("rollback", "api")
+        refusal = self.c.run("rollback", "api", check=77).stderr
+        self.assertEqual(self.c.versions("api"), ["2", "2"])
+        self.assertIn("'clusterctl rollback api 1'", refusal)
+        self.assertIn("'clusterctl rollback api 3'", refusal)
+        self.c.run("rollback", "api", "3")
+        self.assertEqual(self.c.versions("api"), ["3", "3"])
+
+    def test_an_interrupt_advises_no_skipping_of_hosts_that_answer(self):
+        self.deployed("api", "1", place="{hosts: [host1, host2, host3]}")
+        self.c.release("api", "2")
+        _, done = self.c.run_faulty(2, "interrupt", "deploy", "api", "2", name="publish")
+        self.assertEqual(done.returncode, 130)
+        self.assertIn("deploy api 2", done.stdout)
+        self.assertNotIn("--skip-unreachable", done.stdout + done.stderr)
+
+    def test_a_broken_manifest_of_its_own_blocks_no_command_that_uses_what_is_deployed(self):
+        self.deployed("api", "1", "2", place="{group: all, count: 1}")
+        self.c.append("services/api.yaml", "<<<<<<< HEAD\n")
+        for command in (["rollback", "api"], ["migrate", "api/0", "--to", "host3"], ["drain", "host3"],
+                        ["undrain", "host3"]):
+            self.assertIn("going on with what is deployed", self.c.run(*command, "--yes").stderr)
+        self.assertEqual(self.c.versions("api"), ["1"])
+
     def dependent_on_a_full_host(self):
         self.deployed("api", "1", "2")
         self.c.web("front", place="{hosts: [host1, host3]}", more="depends_on: [api]\non_change: {api: reload}\n")

@@ -58,6 +58,21 @@ class StreamsTest(unittest.TestCase):
         self.c.run("deploy", "counts", "2")
         self.assertEqual(self.c.run("logs", "counts/0", "-n", "3").stdout.count("\n"), 3)
 
+    def test_a_search_prints_every_line_of_long_logs_in_order(self):
+        count, text = 12_000, "x" * 800  # more than 8 MiB, and several windows, for each instance
+        self.c.release("long", "1", {"bin/long": f"#!/bin/sh\nseq -f '%05g {text}' {count}\nexec sleep 9999\n"})
+        self.c.write("services/long.yaml", "service: long\nplace: {hosts: [host1], per_host: 2}\nrun: [bin/long]\n"
+                                           "upgrade: {observe: 0s}\n")
+        self.c.run("deploy", "long", "1")
+        wait_for(lambda: self.c.run("logs", "long", "-n", "1").stdout.count(f" {count} ") == 2, what="the last lines")
+        for options, first in (["--since", "1h", "--grep", "x"], 1), (["--until", "0s", "-n", "11000"], 1001):
+            lines = [line.split() for line in self.c.run("logs", "long", *options).stdout.splitlines()]
+            times = [words[1] for words in lines]
+            self.assertTrue(times == sorted(times))
+            for instance in "long/0:", "long/1:":
+                numbers = [int(words[3]) for words in lines if words[0] == instance]
+                self.assertTrue(numbers == list(range(first, count + 1)), (options, len(numbers)))
+
     def test_logs_and_events_go_on_where_they_were(self):
         logs = Followed(self.c, "logs", "counts", "-f", "-n", "5")
         events = Followed(self.c, "-o", "jsonl", "events", "-f", "--since", "1h")

@@ -3,10 +3,17 @@
 A seed chooses a service, troubles that never end, and a command. The oracle reads only the fake processes and the
 endpoints that a client's host has. Its rules:
 
-    worse    Something served before or during a command, and nothing serves after it.
+    outage   One of a command's requests leaves clients without any instance.
+    worse    Something served before a command, and nothing serves after it.
+    fewer    A command fails, and has cost more than one instance.
     untrue   A command exits 0 without its result, or says that a version is back while nothing serves.
-    slow     A stateless service is down, and the first good command does not restore it on every good host.
-    stuck    A good release and a good host exist, and the advice does not lead to them.
+    partial  The service is down, and the first good command does not restore it on every good host.
+    slow     A rollback waits a minute for a shim that hangs.
+    back     A colleague's rollback brings the bad version back.
+    stuck    The advice does not lead to a good release.
+
+Each rule demands its result first. Only if that is missing does it ask whether the result was possible: `Obstacles`
+has those questions, and answers them from the story alone.
 """
 
 import dataclasses
@@ -14,7 +21,7 @@ import random
 import re
 import shlex
 
-from simulated import SimCluster
+from simulated import SimCluster, SimCommand
 
 WORKERS = (2, 3, 4, 5)  # host1 has the registry and the clients
 CHANGING = {"deploy", "rollback", "apply", "restart", "start", "stop", "migrate", "drain", "undrain", "scale", "sync"}
@@ -28,7 +35,10 @@ KINDS = {
     "stateful": "stateful: true",
     "replica set": 'stateful: true\nprimary: {http: "main:/primary"}',
 }
-TROUBLES = ("broken host", "no new start", "hanging start", "full disk", "dead host", "drained", "stopped")
+ACCIDENTS = ("lost SSH", "lost SSH to all", "hung shim")  # these begin during the first command
+TROUBLES = ("broken host", "no new start", "no new start anywhere", "hanging start", "full disk", "dead host",
+            "drained", "stopped", *ACCIDENTS)
+LATE = "3late"  # crashes four seconds after each start
 
 
 @dataclasses.dataclass(frozen=True)
@@ -41,6 +51,9 @@ class Story:
     outage: str  # where the deployed version 2 crashes: "nowhere", "partly" or "everywhere"
     has_bad_target: bool  # version 1 crashes too, and 0 is the good one
     wish: str
+    moment: int = 1  # the step of the first command at which an accident happens
+    allows_degraded: bool = False  # the operator passes that option where a message names it
+    has_colleague: bool = False  # who repeats a rollback that has succeeded
 
     @classmethod
     def of(cls, seed):
@@ -52,12 +65,52 @@ class Story:
         upgrade += pick.choice(["", "", ", canary: 1", ", min_serving: 1" if kind != "application" else ""])
         trouble = pick.choice([one for one in TROUBLES if one != "drained" or kind != "replica set"])
         outage = pick.choice(["nowhere", "partly", "everywhere", "everywhere"])
-        wishes = ["rollback", "hotfix", "bad hotfix"]
+        wishes = ["rollback", "hotfix", "bad hotfix"] + ["late hotfix"] * is_stateless
         if outage == "nowhere" and is_stateless:
             wishes += ["restart", "lower count"] if count > 2 else ["restart"]
         wish = pick.choice(wishes)
         has_bad_target = outage == "everywhere" and wish == "rollback" and pick.random() < 0.3
-        return cls(kind, count, upgrade, trouble, pick.randrange(count), outage, has_bad_target, wish)
+        return cls(kind, count, upgrade, trouble, pick.randrange(count), outage, has_bad_target, wish,
+                   pick.randint(1, 24), pick.random() < 0.5, pick.random() < 0.5)
+
+    @property
+    def is_stateful(self):
+        return "stateful" in KINDS[self.kind]
+
+
+class Obstacles:
+    """Facts of a story that put a result out of any command's reach."""
+
+    def __init__(self, story, bad_hosts, hosts):
+        self.story, self.bad_hosts, self.hosts = story, bad_hosts, hosts
+
+    def no_host_is_good(self):
+        return self.hosts <= self.bad_hosts
+
+    def only_instance_stops_first(self):
+        """Replacing or restarting it needs a gap."""
+        story = self.story
+        stops_first = story.is_stateful or "stop-first" in story.upgrade or story.wish == "restart"
+        return stops_first and len(self.hosts - self.bad_hosts) == 1
+
+    def gap_is_unwanted(self):
+        """Any progress stops an instance that the service cannot spare, and the operator does not allow that."""
+        lacks_member = self.story.kind == "replica set" and bool(self.bad_hosts)
+        return not self.story.allows_degraded and (lacks_member or self.only_instance_stops_first())
+
+    def worker_has_no_good_host(self):
+        """The application still serves, so a release that its worker cannot get must not go out."""
+        story = self.story
+        return (story.kind, story.wish) == ("application", "hotfix") and 3 in self.bad_hosts and (
+            story.outage != "everywhere")
+
+    def needs_a_decision(self):
+        """Only the operator can skip a silent host, pass a bad earlier version, or risk a stateful service's data."""
+        story = self.story
+        return story.is_stateful or story.has_bad_target or story.trouble in ("dead host", *ACCIDENTS)
+
+    def hook_may_meet_bad_host(self):
+        return (self.story.kind, self.story.wish) == ("hooked", "hotfix")
 
 
 class Day:
@@ -67,28 +120,32 @@ class Day:
         self.crashing = {("3bad", f"host{host}") for host in WORKERS}  # pairs of a version and a host
         self.hanging = set()  # hosts
         self.log = [str(story)]
+        self.broken = []  # rules
         cluster.bed.behavior = self.behavior
 
     def behavior(self, process, host):
         if (process["version"], host) in self.crashing:
             return {"crashes": True, "exit_status": 3}
+        if process["version"] == LATE:
+            return {"lifetime_ms": 4000, "exit_status": 9, "never_ready": host in self.hanging}
         return {"never_ready": host in self.hanging}
 
     def write_manifest(self, count):
+        observe = "" if self.story.wish == "late hotfix" else ", observe: 1s"
         self.c.write("services/api.yaml", f"""
 service: api
 place: {{group: workers, count: {count}}}
 run: [bin/server]
 ports: {{main: auto}}
 health: {{ready: {{tcp: main}}, start_timeout: 4s}}
-upgrade: {{{self.story.upgrade}, observe: 1s, drain: 1s}}
+upgrade: {{{self.story.upgrade}{observe}, drain: 1s}}
 {KINDS[self.story.kind]}
 """)
 
     def set_up(self):
         self.c.append("cluster.yaml", 'registry: {hosts: [host1]}\ngroups: {workers: "host[2-5]"}\n')
         self.write_manifest(self.story.count)
-        for version in ("0", "1", "2", "3", "3bad"):
+        for version in ("0", "1", "2", "3", "3bad", LATE):
             self.c.release("api", version)
         for version in ("0", "1", "2")[not self.story.has_bad_target:]:
             self.c.run("deploy", "api", version)
@@ -105,16 +162,21 @@ upgrade: {{{self.story.upgrade}, observe: 1s, drain: 1s}}
         for process in self.c.bed.processes(host):
             self.c.bed.ask("kill-process", host=host, pid=process["pid"])
 
+    def afflict(self, fault):
+        for host in self.bad_hosts:
+            self.c.bed.ask(fault, host=host)
+
     def strike(self):
         story, bed = self.story, self.c.bed
         host = self.hosts[story.victim]
+        self.bad_hosts = set(WORKERS) if story.trouble in ("no new start anywhere", "lost SSH to all") else {host}
         if story.trouble in ("drained", "stopped"):
             verb = "drain" if story.trouble == "drained" else "stop"
             self.c.run(verb, f"{self.service}/{story.victim}", "--yes", "--allow-degraded")
         elif story.trouble == "hanging start":
             self.hanging.add(f"host{host}")
-        else:
-            bed.ask({"dead host": "power-off", "full disk": "fill-disk"}.get(story.trouble, "break-disk"), host=host)
+        elif story.trouble not in ACCIDENTS:
+            self.afflict({"dead host": "power-off", "full disk": "fill-disk"}.get(story.trouble, "break-disk"))
         if story.trouble == "broken host":
             self.kill_processes(host)
         others = [one for one in self.hosts.values() if one != host]
@@ -124,6 +186,8 @@ upgrade: {{{self.story.upgrade}, observe: 1s, drain: 1s}}
         for one in struck:
             self.kill_processes(one)
         bed.ask("sleep", ms=6000)
+        bed.ask("record-losses", service=self.service, host=1)
+        self.obstacles = Obstacles(story, self.bad_hosts, set(self.hosts.values()))
 
     def serving(self):
         """The version of each process that a client on host1 would reach, by host."""
@@ -135,21 +199,46 @@ upgrade: {{{self.story.upgrade}, observe: 1s, drain: 1s}}
                           if one["ready"] and one["service"] == self.service and one["ports"] == endpoint["ports"]}
         return found
 
-    def run(self, command):
-        """Returns the exit code, the output, and whether anything served before or meanwhile."""
-        running, has_served = self.c.start(*command, "--yes"), bool(self.serving())
-        while running.poll() is None:
-            self.c.bed.ask("sleep", ms=500)
-            has_served = has_served or bool(self.serving())
+    def execute(self, command, accident):
+        """Returns the exit code and the output."""
+        running = SimCommand(self.c.bed, self.c.command(*command, "--yes")[1:],
+                             hold_at=self.story.moment if accident else 0)
+        running.follow()
+        if running.held:
+            self.log.append(f"({accident} at the step {running.steps[-1]})")
+            self.afflict("hang-shim" if accident == "hung shim" else "lose-ssh")
+            self.c.bed.ask("release", job=running.job)
         output = "".join(reversed(running.communicate()))
-        self.c.bed.ask("sleep", ms=3000)
-        self.log.append(f"$ clusterctl {shlex.join(command)}\n{output}[exit {running.returncode}] {self.serving()}")
-        return running.returncode, output, has_served
+        return running.returncode, output
+
+    def run(self, command, accident=None):
+        """Checks the rules that hold for every command. Returns its exit code and its output."""
+        bed, text = self.c.bed, shlex.join(command)
+        before = {host for host, version in self.serving().items() if version != LATE}
+        began = bed.ask("now")
+        code, output = self.execute(command, accident)
+        took = bed.ask("now") - began
+        bed.ask("sleep", ms=3000)
+        now, losses = self.serving(), bed.ask("take-losses")
+        self.log.append(f"$ clusterctl {text}\n{output}[exit {code} after {took} ms] {now}")
+        is_guarded = before and "--allow-degraded" not in command
+        for loss in losses:
+            if is_guarded and not loss["after"] and not self.obstacles.only_instance_stops_first():
+                self.broken.append(f"outage: {text}, at {loss['effect']}")
+        if is_guarded and not now:
+            self.broken.append(f"worse: {text}")
+        if is_guarded and code != 0 and len(before) - len(now) > 1:
+            self.broken.append(f"fewer: {text}")
+        if " is back" in output and not now:
+            self.broken.append(f"untrue: {text}")
+        if accident == "hung shim" and command[0] == "rollback" and took > 60_000 and not self.story.is_stateful:
+            self.broken.append(f"slow: {text}")
+        return code, output
 
     def next_command(self, wish, last, output, tried):
         """An option that the last message names; else the wish, after a remedy; else the next remedy."""
-        choices = [[*last, option] for option in ("--skip-unreachable", "--allow-degraded")
-                   if option in output and option not in last]
+        options = ["--skip-unreachable"] + ["--allow-degraded"] * self.story.allows_degraded
+        choices = [[*last, option] for option in options if option in output and option not in last]
         if last[0] != wish[0]:
             return [*max((one for one in tried if one[0] == wish[0]), key=len)]
         advice = re.findall(r"(?<!then run )'clusterctl ([^']+)'", output)
@@ -157,7 +246,8 @@ upgrade: {{{self.story.upgrade}, observe: 1s, drain: 1s}}
             advice += [step["command"].removeprefix("clusterctl ") for step in problem["next"]
                        if not step.get("do_first")]
         undoing = {"rollback", "deploy"} - {wish[0]}
-        choices += [words for words in map(shlex.split, advice) if words[0] in CHANGING - undoing]
+        choices += [words for words in map(shlex.split, advice) if words[0] in CHANGING - undoing
+                    and ("--allow-degraded" not in words or self.story.allows_degraded)]
         return next((one for one in choices if one not in tried), None)
 
     def first_command(self):
@@ -166,7 +256,39 @@ upgrade: {{{self.story.upgrade}, observe: 1s, drain: 1s}}
             self.write_manifest(self.story.count - 1)
         return {"rollback": (["rollback", "api"], "0" if self.story.has_bad_target else "1"),
                 "hotfix": (["deploy", "api", "3"], "3"), "bad hotfix": (["deploy", "api", "3bad"], None),
+                "late hotfix": (["deploy", "api", LATE], None),
                 "restart": (["restart", "api"], None), "lower count": (["apply"], None)}[self.story.wish]
+
+    def runs_on_good_hosts(self, version):
+        now = self.serving()
+        return all(now.get(host) == version for host in set(self.hosts.values()) - self.bad_hosts)
+
+    def is_met(self, goal):
+        """A host that cannot be reached may keep its process, because no command can end that."""
+        now = self.serving()
+        if self.story.trouble in ACCIDENTS:
+            now = {host: version for host, version in now.items() if host not in self.bad_hosts}
+        return set(now.values()) == {goal}
+
+    def pursue(self, wish, goal, accident=None):
+        """Runs the command, and then follows the advice until the version `goal` serves."""
+        obstacles, tried, command = self.obstacles, [], wish
+        while command and len(tried) < MOST_COMMANDS:
+            code, output = self.run(command, None if tried else accident)
+            if not goal:
+                return code
+            if code == 0 and command[0] == wish[0] and set(self.serving().values()) != {goal}:
+                self.broken.append(f"untrue: {shlex.join(command)}")
+            if not tried and self.story.outage == "everywhere" and not self.runs_on_good_hosts(goal) and not (
+                    obstacles.needs_a_decision() or obstacles.hook_may_meet_bad_host()):
+                self.broken.append(f"partial: {shlex.join(command)}")
+            tried.append(command)
+            if self.is_met(goal):
+                return code
+            command = self.next_command(wish, command, output, tried)
+        if not (obstacles.no_host_is_good() or obstacles.gap_is_unwanted() or obstacles.worker_has_no_good_host()):
+            self.broken.append(f"stuck after {len(tried)} commands")
+        return code
 
     def live(self):
         """Returns the rules that were broken."""
@@ -174,35 +296,23 @@ upgrade: {{{self.story.upgrade}, observe: 1s, drain: 1s}}
         self.set_up()
         self.strike()
         wish, goal = self.first_command()
-        # Only a recovery goes on past a process that cannot start, and none goes on without the release.
-        blocks = story.trouble == "full disk" or (story.trouble == "no new start" and story.outage != "everywhere")
-        if blocks and (story.kind, story.wish, self.hosts[story.victim]) == ("application", "hotfix", 3):
-            goal = None  # the worker has no other host, so no good host can take a new release of it
-        good_hosts = {host for index, host in self.hosts.items() if index != story.victim}
-        must_be_quick = (goal and story.outage == "everywhere" and "stateful" not in KINDS[story.kind]
-                         and story.trouble != "dead host" and not story.has_bad_target
-                         and not (story.kind == "hooked" and story.wish == "hotfix"))  # its hook may meet the bad host
-        broken, tried, command = [], [], wish
-        while command and len(tried) < MOST_COMMANDS:
-            code, output, has_served = self.run(command)
-            now = self.serving()
-            is_met = set(now.values()) == {goal}
-            if has_served and not now and "--allow-degraded" not in command:
-                broken.append(f"worse: {shlex.join(command)}")
-            if (code == 0 and command[0] == wish[0] and goal and not is_met) or (" is back" in output and not now):
-                broken.append(f"untrue: {shlex.join(command)}")
-            if must_be_quick and not tried and not good_hosts <= {host for host in now if now[host] == goal}:
-                broken.append(f"slow: {shlex.join(command)}")
-            tried.append(command)
-            if not goal or is_met:
-                return broken
-            command = self.next_command(wish, command, output, tried)
-        return [*broken, f"stuck after {len(tried)} commands"]
+        code = self.pursue(wish, goal, story.trouble if story.trouble in ACCIDENTS else None)
+        if story.wish == "late hotfix" and code == 0:
+            self.broken.append(f"untrue: {shlex.join(wish)}")
+        if story.wish == "late hotfix" and story.outage == "everywhere":
+            self.pursue(["rollback", "api"], "1")
+        if story.wish == "rollback" and story.has_colleague and self.is_met(goal):
+            self.run(wish)
+            if not self.is_met(goal):
+                self.broken.append(f"back: {shlex.join(wish)}")
+        return self.broken
 
 
-def live_day(story):
-    """Returns the broken rules, and the day's commands with their output."""
+def live_day(story, without_rule=None):
+    """Returns the broken rules, and the day's commands with their output. `without_rule` makes a mutant."""
     with SimCluster(5) as cluster:
+        if without_rule:
+            cluster.bed.ask("drop-rule", rule=without_rule)
         day = Day(cluster, story)
         try:
             return day.live(), "\n".join(day.log)
