@@ -262,3 +262,22 @@ TEST_CASE("locks are listed with their holders") {
   registers.age = Millis(0);  // as where reading had to finish a half-done write
   CHECK(describeLock(readAllLocks(registers).value()[0]).find("heard of") == std::string::npos);
 }
+
+TEST_CASE("a recovery takes the lock from one that only watches, but not from a rollout") {
+  test::MemoryRegisters registers;
+  Heard heard;
+  auto first = Lease::acquire(registers, {"s", holderWith(::getpid()), Millis(0)}, heard, nullptr);
+  REQUIRE(first);
+  const auto acquire = [&](bool is_recovery) {
+    LockRequest request{"s", holderWith(::getpid(), "ws2"), Millis(0)};
+    request.may_displace = [=] { return Result<bool>(is_recovery); };
+    return Lease::acquire(registers, request, heard, nullptr);
+  };
+  CHECK_FALSE(acquire(true));
+  ChangeRecord watching = (*first)->holder();
+  watching.is_watching = true;
+  (*first)->note(watching);
+  REQUIRE((*first)->confirm());
+  CHECK_FALSE(acquire(false));
+  CHECK(acquire(true));
+}
