@@ -20,6 +20,15 @@ World withApplication() {
   return world;
 }
 
+// Without `batch`, its eight instances change two at a time after the first.
+World withGrowingBatches() {
+  World world;
+  world.putService("svc", "{hosts: [host1, host2], per_host: 4}");
+  world.editFile("services/svc.yaml", "batch: 1, ", "");
+  mustRun(world, deploy("svc", "1"));
+  return world;
+}
+
 World after(World world, const Command& command) {
   mustRun(world, command);
   return world;
@@ -126,11 +135,18 @@ std::vector<Scenario> scenarios() {
   World listed = withDependent("restart");
   const Goal listed_at_1 = {{"svc", {"host1 1", "host2 1"}}, {"front", {"host2 1", "host3 1"}}};
   const World taken_out = after(listed, drainInstance("svc/1"));
+  std::vector<std::string> eight_at_2(4, "host1 2");
+  eight_at_2.resize(8, "host2 2");
   World removed = base;
   removed.removeFile("services/svc.yaml");
   return {
       {"first-deploy", empty, deploy("svc", "1"), at_1},
       {"deploy", base, deploy("svc", "2"), at_2, one_down},
+      {"growing-batches",
+       withGrowingBatches(),
+       deploy("svc", "2"),
+       {{"svc", eight_at_2}},
+       one_down},
       {"stop-first", baseWorld("start-first", "stop-first"), deploy("svc", "2"), at_2, one_down},
       {"passed-socket", baseWorld("main: auto", "main: {socket: true}"), deploy("svc", "2"), at_2,
        one_down},
