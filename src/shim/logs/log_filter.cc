@@ -52,7 +52,8 @@ std::string LogFilter::select(std::string_view bytes, const std::vector<std::str
     mask_ = OutputMask(secrets);
   }
   partial_ += bytes;
-  if (partial_.size() > kLongestPartialLine && !partial_.ends_with('\n')) partial_ += '\n';
+  if (partial_.size() > kLongestPartialLine && !partial_.ends_with('\n'))
+    partial_.insert(mask_.safeCutOf(partial_), 1, '\n');
   std::string lines;
   std::string_view rest = partial_;
   for (size_t end = 0; !is_past_end_ && (end = rest.find('\n')) != std::string_view::npos;
