@@ -7,7 +7,7 @@
 #include "model/config/defaults.h"
 #include "model/config/lasting_files.h"
 #include "model/config/unset_keys.h"
-#include "model/core/units.h"
+#include "model/parse/schema.h"
 #include "model/render/render.h"
 
 namespace cctl {
