@@ -108,7 +108,6 @@ Result<HostName> hostNamed(Context& context, const std::string& name) {
 }
 
 Result<int> runMigrate(Context& context, const MigrateOptions& options) {
-  context.useDeployedManifests();
   ops::MigrateRequest request;
   CCTL_TRY(request.target, asUsage(parseTarget(options.target)));
   if (!options.from.empty()) {
@@ -151,6 +150,7 @@ Result<int> runMigrate(Context& context, const MigrateOptions& options) {
 
 // Of an application, it moves the processes that have an instance on the host.
 Result<int> migrateProcesses(Context& context, MigrateOptions options) {
+  context.useDeployedManifests();
   CCTL_TRY(const Target target, targetNamed(context, options.target));
   if (target.processes.empty()) return runMigrate(context, options);
   if (options.from.empty())

@@ -104,7 +104,6 @@ Run defineLockShow(CLI::App& app) {
 }
 
 Result<int> runLockBreak(Context& context, const std::string& text) {
-  context.useDeployedManifests();
   CCTL_TRY(const ServiceName service, asUsage(parseServiceName(text)));
   CCTL_TRY(ops::Operation * operation, registersOnly(context));
   const auto lock = ops::readLock(operation->registers, service.str());
@@ -136,6 +135,7 @@ Run defineLockBreak(CLI::App& app) {
   auto service = std::make_shared<std::string>();
   app.add_option("SERVICE", *service)->required();
   return [service](Context& context) {
+    context.useDeployedManifests();
     return forEachProcess(context, *service, std::bind_front(runLockBreak, std::ref(context)));
   };
 }

@@ -34,6 +34,11 @@ Remedies adviseOnHost(const Planned& planned, const Snapshot& now, const Placeme
   // If nothing serves although an instance is out already, a second bad host is unlikely.
   const bool has_other_cause = serves || is_one_out;
   if (!has_peer || (!peer_serves && has_other_cause)) return {};
+  // The same holds if the attempt has cost this instance too. A further one would cost the next.
+  const auto served = [&](const Placed& one) {
+    return planned.plan.before && planned.plan.before->serving.contains(one.instance);
+  };
+  if (!is_recorded && is_one_out && !serves && std::ranges::any_of(failed, served)) return {};
   // Its other instances may have taken the change.
   if (is_recorded) there = failed;
   Remedies steps;

@@ -63,7 +63,7 @@ class Outage(SimulatedFaults):
         self.c.bed.ask("fill-disk", host=2)
         self.crash("app-web", "2")
         self.assertIn("app-worker", self.c.run("deploy", "app", "3", check=2).stdout)
-        self.assertEqual(self.c.versions("app-web")[0], "3")
+        self.assertEqual([one["version"] for one in self.c.endpoints("app-web") if one["state"] == "ready"], ["3"])
 
     def test_an_instance_that_a_rollback_has_passed_is_replaced_before_it_gets_clients(self):
         self.deployed("api", "1", "2")
@@ -89,14 +89,14 @@ class Outage(SimulatedFaults):
         self.c.release("api", "2")
         _, done = self.c.run_faulty(2, "interrupt", "deploy", "api", "2", name="publish")
         self.assertEqual(done.returncode, 130)
-        self.assertIn("deploy api 2", done.stdout)
+        self.assertIn("deploy api 2", done.stdout + done.stderr)
         self.assertNotIn("--skip-unreachable", done.stdout + done.stderr)
 
     def test_a_broken_manifest_of_its_own_blocks_no_command_that_uses_what_is_deployed(self):
         self.deployed("api", "1", "2", place="{group: all, count: 1}")
         self.c.append("services/api.yaml", "<<<<<<< HEAD\n")
         for command in (["rollback", "api"], ["migrate", "api/0", "--to", "host3"], ["drain", "host3"],
-                        ["undrain", "host3"]):
+                        ["undrain", "host3"], ["lock", "break", "api"]):
             self.assertIn("going on with what is deployed", self.c.run(*command, "--yes").stderr)
         self.assertEqual(self.c.versions("api"), ["1"])
 

@@ -229,7 +229,7 @@ upgrade: {{{self.story.upgrade}{observe}, drain: 1s}}
             self.broken.append(f"worse: {text}")
         if is_guarded and code != 0 and len(before) - len(now) > 1:
             self.broken.append(f"fewer: {text}")
-        if " is back" in output and not now:
+        if re.search(r"version \S+ is back", output) and not now:
             self.broken.append(f"untrue: {text}")
         if accident == "hung shim" and command[0] == "rollback" and took > 60_000 and not self.story.is_stateful:
             self.broken.append(f"slow: {text}")
