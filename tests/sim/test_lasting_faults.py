@@ -26,6 +26,16 @@ class LastingFaults(unittest.TestCase):
         for trouble, victim in ("dead host", 0), ("no new start", 1):
             self.check(Story("stateful", 2, "batch: 1", trouble, victim, "everywhere", True, "rollback"))
 
+    def test_a_rollback_does_not_wait_for_a_shim_that_hangs_during_the_push(self):
+        self.check(Story("plain", 3, "order: start-first", "hung shim", 0, "nowhere", False, "rollback", 3))
+
+    def test_a_rollback_that_failed_after_a_failed_fix_can_be_repeated(self):
+        self.check(Story("plain", 2, "order: stop-first", "no new start", 1, "everywhere", False, "late hotfix",
+                         allows_degraded=True))
+
+    def test_an_undo_that_has_lost_ssh_withdraws_no_member_of_a_replica_set(self):
+        self.check(Story("replica set", 3, "batch: 1", "lost SSH to all", 0, "nowhere", False, "hotfix", 22))
+
     def test_a_few_days(self):
         self.check_seeds("1-4")
 

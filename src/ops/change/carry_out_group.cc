@@ -27,6 +27,7 @@
 #include "ops/data/storage_warnings.h"
 #include "ops/effects/host_settings.h"
 #include "ops/engine/execute_intent.h"
+#include "ops/engine/hung_hosts.h"
 #include "ops/engine/reconcile.h"
 #include "ops/guests/data_change.h"
 #include "ops/guests/guest_plans.h"
@@ -111,6 +112,12 @@ Result<ChangeRequest> prepareBeforeLock(GroupRun& run) {
   run.operation.events.phase("connecting to the hosts");
   CCTL_TRY(const auto snapshot, connectFor(run.operation, run.wanted));
   Operation& observer = snapshot->operation();
+  // Whether a deploy is a recovery shows only under the lock.
+  const bool hurries = run.operation.runtime().rules().gives_up_on_hung_hosts &&
+                       std::ranges::all_of(run.wanted.services, [](const WantedService& one) {
+                         return one.isRollback() && !one.stateful && one.options.roll_back;
+                       });
+  const auto pings = watchForHungHosts(run.operation, [hurries] { return hurries; });
   CCTL_TRY(Seen seen, observeAndCheck(run, observer, Depth::kPlacement));
   const auto may_be_refused = [&](const WantedService& one) {
     return !one.options.takes_over.empty() || guardsServing(*one.inventory, one.manifest()) ||

@@ -275,6 +275,9 @@ void continuePartialRollback(const Desired& newest, std::vector<Earlier>& proces
   const auto is_left = [&](const Earlier& one) {
     return outlastsRollback(one.desired, newest.version) || isPartlyRolledBack(one.desired);
   };
+  // While a failed fix is deployed, every rollback since then was undone, so none is left to
+  // finish.
+  if (isUnprovenFix(newest)) return;
   if (isOpen(newest) || !(is_rollback(newest.changes.last) || is_rollback(newest.changes.begun)) ||
       std::ranges::none_of(processes, is_left))
     return;

@@ -3,6 +3,7 @@
 #include "base/digest.h"
 #include "ops/core/new_record.h"
 #include "ops/effects/effects.h"
+#include "ops/engine/hung_hosts.h"
 #include "ops/state/supervision.h"
 
 namespace cctl::ops {
@@ -39,11 +40,8 @@ Result<std::unique_ptr<Change>> Change::begin(Operation& operation, const Change
         operation.fleet.abandonIfSilent(host, why);
       return true;
     });
-  change->pings_ = operation.runtime().every(kVerdictsEvery, [self = change.get()] {
-    constexpr Millis kPatienceOfRecovery{20'000};
-    self->operation_.fleet.abandonHung(self->is_impatient_ ? kPatienceOfRecovery : Millis::max());
-    return true;
-  });
+  change->pings_ =
+      watchForHungHosts(operation, [self = change.get()] { return self->is_impatient_.load(); });
   return change;
 }
 

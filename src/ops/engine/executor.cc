@@ -312,7 +312,26 @@ Result<void> executeAll(const Execution& run, Plan plan, Progress& progress) {
   return {};
 }
 
+// An undo could only withdraw a member whose host does not answer, and never restore it.
+void keepUnreachedMembers(const Execution& run, Progress& progress) {
+  const std::set<InstanceId> failed = progress.failed();
+  Placement renewed;
+  for (const auto& [id, running] : progress.results.started)
+    if (!failed.contains(id)) renewed.push_back({id, running.host});
+  const auto reports =
+      probeHosts(run.operation.fleet, hostsOf(renewed), run.service().str(), nullptr);
+  for (const auto& [id, host] : renewed) {
+    if (const auto& report = reports.at(host); report || report.error().code != Code::kUnreachable)
+      continue;
+    progress.results.pinned.insert(id);
+    progress.results.undo_errors.push_back(
+        {Code::kPartial,
+         fmt::format("{} stays at {}: {} cannot be reached", id, run.setting.version, host)});
+  }
+}
+
 void undoInTurns(const Execution& run, const Plan& plan, Progress& progress) {
+  keepUnreachedMembers(run, progress);
   std::vector<Wave> waves = undoByMember(plan).waves;
   for (size_t i = 0; i < waves.size(); ++i) {
     chooseNextUndo(run, waves, i);

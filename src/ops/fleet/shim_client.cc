@@ -167,13 +167,10 @@ void ShimClient::noteSignOfLife() {
 
 std::optional<Millis> ShimClient::findHang(Millis patience) {
   constexpr Millis kPingTakes{5'000};
-  if (const std::lock_guard lock(holding_); paused_) noteSignOfLife();  // its answer is not read
-  bool owes_answer = has_missed_deadline_;
-  {
-    const std::lock_guard lock(mutex_);
-    if (broken_) return std::nullopt;
-    owes_answer |= !waiters_.empty();
-  }
+  if (const std::lock_guard holding(holding_); paused_) noteSignOfLife();  // its answer is not read
+  std::unique_lock lock(mutex_);  // the services of one command may call this side by side
+  if (broken_) return std::nullopt;
+  const bool owes_answer = has_missed_deadline_ || !waiters_.empty();
   const SteadyTime now = std::chrono::steady_clock::now();
   if (awaits_ping_) {
     // A long gap between two calls means that this process was suspended, and not the shim.
@@ -186,6 +183,7 @@ std::optional<Millis> ShimClient::findHang(Millis patience) {
   awaits_ping_ = true;
   checked_at_ = now;
   unanswered_ = Millis(0);
+  lock.unlock();
   begin(protocol::encodeRequest(protocol::PingRequest{}), [](const Result<std::string>&) {});
   return std::nullopt;
 }

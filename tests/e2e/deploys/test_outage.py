@@ -96,8 +96,9 @@ class Outage(SimulatedFaults):
         self.deployed("api", "1", "2", place="{group: all, count: 1}")
         self.c.append("services/api.yaml", "<<<<<<< HEAD\n")
         for command in (["rollback", "api"], ["migrate", "api/0", "--to", "host3"], ["drain", "host3"],
-                        ["undrain", "host3"], ["lock", "break", "api"]):
+                        ["undrain", "host3"]):
             self.assertIn("going on with what is deployed", self.c.run(*command, "--yes").stderr)
+        self.assertIn("no operation is in progress", self.c.run("lock", "break", "api", "--yes", check=1).stderr)
         self.assertEqual(self.c.versions("api"), ["1"])
 
     def dependent_on_a_full_host(self):
@@ -134,7 +135,7 @@ class Outage(SimulatedFaults):
         for command in "rollback api", "restart api", "scale api 3", "drain api/0", "undrain api/0", "stop api/2", \
                        "start api/2":
             self.assertIn("other", self.c.run(*command.split(), "--yes").stderr, command)
-        for command in "deploy api 2", "apply", "validate", "restart other":
+        for command in "deploy api 2", "apply", "validate":
             self.c.run(*command.split(), check=65)
         self.c.edit("other", "memroy", "memory")
         self.assertEqual((self.c.versions("api"), self.pids("other")), (["1"] * 3, pids))

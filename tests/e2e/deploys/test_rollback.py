@@ -45,7 +45,7 @@ class RollbackTest(Scenarios):
         done = self.c.run("rollback", "twice")
         self.assertRegex(done.stdout.splitlines()[-1], r"^twice 1\.0\.0: 2 of 2 instances ready in ")
         self.assertEqual(self.c.versions("twice"), ["1.0.0", "1.0.0"])
-        self.c.run("rollback", "twice")
+        self.c.run("rollback", "twice", "1.1.0")
         self.assertEqual(self.c.versions("twice"), ["1.1.0", "1.1.0"])
 
     def test_more_capacity_stays_and_is_nothing_to_go_back_from(self):
@@ -53,10 +53,10 @@ class RollbackTest(Scenarios):
         self.c.edit("scaled", "[host1]", "[host1, host2, host3]")
         self.c.edit("scaled", "drain: 1s", "drain: 1500ms")
         self.c.run("apply", "scaled")
-        for expected in ("1.0.0", "1.1.0", "1.0.0"):  # and back, and back again
-            self.c.run("rollback", "scaled")
+        for named, expected in ([], "1.0.0"), (["1.1.0"], "1.1.0"), (["1.0.0"], "1.0.0"):
+            self.c.run("rollback", "scaled", *named)
             self.assertEqual(self.c.versions("scaled"), [expected] * 3)
-        _, done = self.c.run_faulty(2, "interrupt", "rollback", "scaled", name="start")
+        _, done = self.c.run_faulty(2, "interrupt", "rollback", "scaled", "1.1.0", name="start")
         self.assertEqual(done.returncode, 130, done.stdout + done.stderr)
         self.c.run("rollback", "scaled")
         self.assertEqual(self.c.versions("scaled"), ["1.1.0"] * 3)
@@ -76,8 +76,8 @@ class RollbackTest(Scenarios):
         self.assertEqual(sorted(self.c.versions("halfway")), ["1.0.0", "1.1.0", "1.1.0"])
         self.c.run("rollback", "halfway")
         self.assertEqual(self.c.versions("halfway"), ["1.0.0"] * 3)
-        self.c.run("rollback", "halfway")  # and back again
-        self.assertEqual(self.c.versions("halfway"), ["1.1.0"] * 3)
+        self.c.run("rollback", "halfway", check=77)
+        self.assertEqual(self.c.versions("halfway"), ["1.0.0"] * 3)
 
     def test_what_failed_on_a_host_is_not_gone_back_to(self):
         self.deployed("partly", place="{hosts: [host1, host2]}")

@@ -109,6 +109,9 @@ class Obstacles:
         story = self.story
         return story.is_stateful or story.has_bad_target or story.trouble in ("dead host", *ACCIDENTS)
 
+    def only_instance_serves_between_crashes(self):
+        return self.story.wish == "late hotfix" and self.only_instance_stops_first()
+
     def hook_may_meet_bad_host(self):
         return (self.story.kind, self.story.wish) == ("hooked", "hotfix")
 
@@ -280,7 +283,8 @@ upgrade: {{{self.story.upgrade}{observe}, drain: 1s}}
             if code == 0 and command[0] == wish[0] and set(self.serving().values()) != {goal}:
                 self.broken.append(f"untrue: {shlex.join(command)}")
             if not tried and self.story.outage == "everywhere" and not self.runs_on_good_hosts(goal) and not (
-                    obstacles.needs_a_decision() or obstacles.hook_may_meet_bad_host()):
+                    obstacles.needs_a_decision() or obstacles.only_instance_serves_between_crashes()
+                    or obstacles.hook_may_meet_bad_host()):
                 self.broken.append(f"partial: {shlex.join(command)}")
             tried.append(command)
             if self.is_met(goal):

@@ -45,8 +45,8 @@ TEST_CASE_FIXTURE(TwoProcesses, "a rollback leaves the earlier change of another
   change("K: a", "K: b");
   mustRun(world, rollback("app"));
   CHECK(running() == "2ba");
-  CHECK(run(world, rollback("app")).warned("was left in the rollback by "));
-  CHECK(running() == "2bb");
+  CHECK(run(world, rollback("app")).error.value().code == Code::kRefused);
+  CHECK(running() == "2ba");
 }
 
 TEST_CASE_FIXTURE(TwoProcesses, "changes that a rollback keeps do not crowd out its target") {

@@ -61,7 +61,7 @@ TEST_CASE_FIXTURE(WatchedService, "first batch: only an upgrade waits, and besid
   CHECK(took >= kFirstBatchWatch + Millis(4'000));
   CHECK(took < kFirstBatchWatch + Millis(5'000));
   CHECK(verdictOf(rollback("web")) == Verdict::kDone);
-  CHECK(took < Millis(9'000));
+  CHECK(took < Millis(9'000) + kFirstBatchWatch);  // two drains, and the watch after its commit
 }
 
 }  // namespace

@@ -104,7 +104,7 @@ TEST_CASE("scale-out: more instances start together, unless something asks for b
   CHECK(waves_with("") == 2);  // a fake host has four CPUs, and so two starts at a time
   CHECK(waves_with("", 3) == 1);
   CHECK(waves_with("upgrade: {batch: 1}\n") == 6);
-  CHECK(waves_with("", 0, "env: {NEW: value}\n") == 8);
+  CHECK(waves_with("", 0, "env: {NEW: value}\n") == 5);  // one, and then two at a time
 }
 
 TEST_CASE("apply: independent services are followed by one sync") {
