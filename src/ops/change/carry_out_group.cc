@@ -107,16 +107,20 @@ Result<bool> isAcceptedRecovery(const GroupRun& run) {
   });
 }
 
+// That is known to be a recovery before any host is asked. A deploy shows it only in its plan.
+bool isStatelessRollback(const GroupRun& run) {
+  return std::ranges::all_of(run.wanted.services, [](const WantedService& one) {
+    return one.isRollback() && !one.stateful && one.options.roll_back;
+  });
+}
+
 // Uploads take no lock, and what is refused here leaves nothing in the history.
 Result<ChangeRequest> prepareBeforeLock(GroupRun& run) {
   run.operation.events.phase("connecting to the hosts");
   CCTL_TRY(const auto snapshot, connectFor(run.operation, run.wanted));
   Operation& observer = snapshot->operation();
-  // Whether a deploy is a recovery shows only under the lock.
-  const bool hurries = run.operation.runtime().rules().gives_up_on_hung_hosts &&
-                       std::ranges::all_of(run.wanted.services, [](const WantedService& one) {
-                         return one.isRollback() && !one.stateful && one.options.roll_back;
-                       });
+  const bool hurries =
+      run.operation.runtime().rules().gives_up_on_hung_hosts && isStatelessRollback(run);
   const auto pings = watchForHungHosts(run.operation, [hurries] { return hurries; });
   CCTL_TRY(Seen seen, observeAndCheck(run, observer, Depth::kPlacement));
   const auto may_be_refused = [&](const WantedService& one) {
@@ -432,6 +436,7 @@ Result<DataChange> lockGuestsOfPlans(GroupRun& run, const std::vector<Planned>& 
 
 // Observes and decides again, because only the lock keeps the result valid, and then acts on it.
 Result<void> changeUnderLock(GroupRun& run, Change& change) {
+  if (isStatelessRollback(run)) change.giveUpOnHungHosts();
   CCTL_TRY(const Seen seen, observeUnderLock(run, change));
   const auto completed = [&](const Error& error) { return withStorageFindings(run, seen, error); };
   CCTL_TRY(std::vector<Planned> plans, decideUnderLock(run, seen).map_error(completed));

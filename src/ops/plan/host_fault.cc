@@ -39,6 +39,10 @@ Remedies adviseOnHost(const Planned& planned, const Snapshot& now, const Placeme
     return planned.plan.before && planned.plan.before->serving.contains(one.instance);
   };
   if (!is_recorded && is_one_out && !serves && std::ranges::any_of(failed, served)) return {};
+  // With a second instance stopped, the next attempt would take the last one that serves.
+  if (!is_recorded && !serves && !stoppedIndexes(now.desired).empty() &&
+      findServing(now).size() == 1)
+    return {};
   // Its other instances may have taken the change.
   if (is_recorded) there = failed;
   Remedies steps;

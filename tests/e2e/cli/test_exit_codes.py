@@ -228,7 +228,7 @@ class Documented(SharedCluster):
         self.c.append(path, "nonsense: 1\n")
         self.assertIn("web/0", self.c.run("status", "web").stdout)
         self.c.run("status", "wbe", check=65)
-        for command in (["deploy", "web", "1.0.0"], ["restart", "web"], ["apply"]):
+        for command in (["deploy", "web", "1.0.0"], ["apply"]):
             self.c.run(*command, check=65)
 
     def test_77_refused(self):

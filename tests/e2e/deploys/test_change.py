@@ -128,7 +128,8 @@ class ChangeTest(Scenarios):
                 self.c.run_faulty(1, action, "deploy", "reflex", "1.1.0", name=step)
                 self.c.run("rollback", "reflex")
                 self.assertEqual(self.c.versions("reflex"), ["1.1.0", "1.1.0"])
-        self.c.run("rollback", "reflex")  # asked again, it is 1.1.0 that is not wanted
+        self.c.run("rollback", "reflex", check=77)
+        self.c.run("rollback", "reflex", "1.0.0")
         self.assertEqual(self.c.versions("reflex"), ["1.0.0", "1.0.0"])
 
     def test_a_restart_after_a_killed_roll_out_stops_what_it_left(self):
