@@ -1,5 +1,6 @@
 // Gives up on hosts whose shims have stopped answering, so that no request waits for them.
 #include "ops/fleet/fleet.h"
+#include "protocol/watch.h"
 
 namespace cctl::ops {
 

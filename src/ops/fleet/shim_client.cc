@@ -12,7 +12,7 @@
 #include "base/build.h"
 #include "base/fd.h"
 #include "protocol/cluster_facts.h"
-#include "protocol/session.h"
+#include "protocol/watch.h"
 
 namespace cctl::ops {
 
