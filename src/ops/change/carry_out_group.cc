@@ -119,9 +119,6 @@ Result<ChangeRequest> prepareBeforeLock(GroupRun& run) {
   run.operation.events.phase("connecting to the hosts");
   CCTL_TRY(const auto snapshot, connectFor(run.operation, run.wanted));
   Operation& observer = snapshot->operation();
-  const bool hurries =
-      run.operation.runtime().rules().gives_up_on_hung_hosts && isStatelessRollback(run);
-  const auto pings = watchForHungHosts(run.operation, [hurries] { return hurries; });
   CCTL_TRY(Seen seen, observeAndCheck(run, observer, Depth::kPlacement));
   const auto may_be_refused = [&](const WantedService& one) {
     return !one.options.takes_over.empty() || guardsServing(*one.inventory, one.manifest()) ||
@@ -436,7 +433,6 @@ Result<DataChange> lockGuestsOfPlans(GroupRun& run, const std::vector<Planned>& 
 
 // Observes and decides again, because only the lock keeps the result valid, and then acts on it.
 Result<void> changeUnderLock(GroupRun& run, Change& change) {
-  if (isStatelessRollback(run)) change.giveUpOnHungHosts();
   CCTL_TRY(const Seen seen, observeUnderLock(run, change));
   const auto completed = [&](const Error& error) { return withStorageFindings(run, seen, error); };
   CCTL_TRY(std::vector<Planned> plans, decideUnderLock(run, seen).map_error(completed));
@@ -502,6 +498,9 @@ Error noteRefusal(const GroupRun& run, Change& change, Error error) {
 }  // namespace
 
 Result<Changed> pushThenLock(GroupRun& run) {
+  const bool hurries =
+      run.operation.runtime().rules().gives_up_on_hung_hosts && isStatelessRollback(run);
+  const auto pings = watchForHungHosts(run.operation, [hurries] { return hurries; });
   CCTL_TRY(const ChangeRequest request, prepareBeforeLock(run));
   return runTransaction(run.operation, request, [&](Change& change) -> Result<ChangeEnd> {
     const Result<void> changed = changeUnderLock(run, change);

@@ -1038,7 +1038,7 @@ class ChangeTest(Scenarios):
         self.breakable("undone-boot")
         self.c.run("deploy", "undone-boot", "1.0.0")
         self.given_up("undone-boot")
-        self.c.release("undone-boot", "1.1.0", dies_if="True", dies_after=0.5)
+        self.c.release("undone-boot", "1.1.0", mode="crash")
         self.c.run("deploy", "undone-boot", "1.1.0", check=None)
         self.assertEqual(self.c.instances("undone-boot")["undone-boot/0"]["version"], "1.0.0")
 
