@@ -135,8 +135,8 @@ std::vector<Scenario> scenarios() {
   World listed = withDependent("restart");
   const Goal listed_at_1 = {{"svc", {"host1 1", "host2 1"}}, {"front", {"host2 1", "host3 1"}}};
   const World taken_out = after(listed, drainInstance("svc/1"));
-  std::vector<std::string> eight_at_2(4, "host1 2");
-  eight_at_2.resize(8, "host2 2");
+  std::vector<std::string> eight_at_2;
+  for (int i = 0; i < 4; ++i) eight_at_2.insert(eight_at_2.end(), {"host1 2", "host2 2"});
   World removed = base;
   removed.removeFile("services/svc.yaml");
   return {
