@@ -10,7 +10,7 @@
 #include "ops/fleet/address_to_publish.h"
 #include "ops/fleet/connect_errors.h"
 #include "ops/fleet/other_cluster.h"
-#include "protocol/watch.h"
+#include "ops/fleet/silent_shim.h"
 #include "transport/bootstrap.h"
 
 namespace cctl::ops {
@@ -502,6 +502,34 @@ void Fleet::skipKnownDown(std::function<std::map<HostName, Error>()> find) {
 bool Fleet::isWatched() const {
   const std::lock_guard lock(mutex_);
   return isAnyWatched();
+}
+
+void Fleet::abandonIfSilent(const HostName& host, const Error& why) {
+  std::unique_lock lock(mutex_);
+  const auto slot = slots_.find(host);
+  if (slot == slots_.end() || !slot->second.done || known_down_.contains(host)) return;
+  ShimClient* shim = slot->second.connection->shim.get();
+  lock.unlock();
+  if (shim != nullptr && missesPing(*shim)) abandon(host, *shim, why);
+}
+
+void Fleet::abandonHung(Millis patience) {
+  std::map<HostName, ShimClient*> shims;
+  std::unique_lock lock(mutex_);
+  for (const auto& [host, slot] : slots_)
+    if (slot.done && slot.connection->shim && !known_down_.contains(host))
+      shims[host] = slot.connection->shim.get();
+  lock.unlock();
+  for (const auto& [host, shim] : shims)
+    if (const auto why = whyShimIsHung(*shim, patience)) abandon(host, *shim, *why);
+}
+
+void Fleet::abandon(const HostName& host, ShimClient& shim, const Error& why) {
+  std::unique_lock lock(mutex_);
+  known_down_.emplace(host, why);
+  lock.unlock();
+  changed_.notify_all();
+  shim.close(why.message);
 }
 
 bool Fleet::isAnyWatched() const {

@@ -23,7 +23,7 @@ World withApplication() {
 // Without `batch`, its eight instances change two at a time after the first.
 World withGrowingBatches() {
   World world;
-  world.putService("svc", "{hosts: [host1, host2], per_host: 4}");
+  world.putService("svc", "{hosts: [host2], per_host: 8}");
   world.editFile("services/svc.yaml", "batch: 1, ", "");
   mustRun(world, deploy("svc", "1"));
   return world;
@@ -135,8 +135,7 @@ std::vector<Scenario> scenarios() {
   World listed = withDependent("restart");
   const Goal listed_at_1 = {{"svc", {"host1 1", "host2 1"}}, {"front", {"host2 1", "host3 1"}}};
   const World taken_out = after(listed, drainInstance("svc/1"));
-  std::vector<std::string> eight_at_2;
-  for (int i = 0; i < 4; ++i) eight_at_2.insert(eight_at_2.end(), {"host1 2", "host2 2"});
+  const std::vector<std::string> eight_at_2(8, "host2 2");
   World removed = base;
   removed.removeFile("services/svc.yaml");
   return {
