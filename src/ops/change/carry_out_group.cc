@@ -226,7 +226,7 @@ Result<void> prepareHosts(GroupRun& run, Change& change, const WantedService& wa
   if (!planned.plan.empty())
     pushHostSettings(change.observer(), inUseAmong(operation.fleet, hosts), run.wanted.settings);
   if ((wanted.from_checkout || operation.secrets.runs_sources) && !planned.plan.empty() &&
-      !planned.intent.is_rollback && wanted.service.str() != kMasterService) {
+      !planned.intent.isRollback() && wanted.service.str() != kMasterService) {
     const std::vector<HostName> targets = hostsOf(planned.intent.reachable());
     pushPeers(operation, targets);
     if (operation.secrets.runs_sources) std::ignore = pushClusterRelease(operation, targets);
