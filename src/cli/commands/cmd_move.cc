@@ -150,6 +150,7 @@ Result<int> runMigrate(Context& context, const MigrateOptions& options) {
 
 // Of an application, it moves the processes that have an instance on the host.
 Result<int> migrateProcesses(Context& context, MigrateOptions options) {
+  context.useDeployedManifests();
   CCTL_TRY(const Target target, targetNamed(context, options.target));
   if (target.processes.empty()) return runMigrate(context, options);
   if (options.from.empty())
@@ -269,6 +270,7 @@ std::string drainResult(const ops::DrainRequest& request, const ops::DrainOutcom
 }
 
 Result<int> runDrain(Context& context, const DrainOptions& options) {
+  context.useDeployedManifests();
   if (options.stop && options.leave)
     return fail(Code::kUsage, "--stop and --leave exclude each other");
   if (namesInstance(options.host)) {
@@ -381,6 +383,7 @@ std::string undrainResult(const ops::UndrainRequest& request, const ops::Undrain
 }
 
 Result<int> runUndrain(Context& context, const std::string& name, ops::UndrainRequest request) {
+  context.useDeployedManifests();
   if (namesInstance(name)) {
     if (request.back || request.keep_data || request.parallel > 0 || request.accept_links)
       return fail(onlyForHosts("--back, --parallel and the options for data"));

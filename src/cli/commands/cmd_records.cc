@@ -135,6 +135,7 @@ Run defineLockBreak(CLI::App& app) {
   auto service = std::make_shared<std::string>();
   app.add_option("SERVICE", *service)->required();
   return [service](Context& context) {
+    context.useDeployedManifests();
     return forEachProcess(context, *service, std::bind_front(runLockBreak, std::ref(context)));
   };
 }

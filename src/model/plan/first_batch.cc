@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/append.h"
+#include "model/config/defaults.h"
 #include "model/config/master_service.h"
 #include "model/config/unset_keys.h"
 
@@ -29,13 +30,16 @@ std::vector<InstanceId> batchOf(const Wave& wave) {
 
 }  // namespace
 
+Millis watchOfRecovery(const Manifest& manifest) {
+  if (isBuiltIn(manifest.service)) return Millis(0);
+  return hasDefaultWatch(manifest) ? kFirstBatchWatch
+                                   : std::min(manifest.upgrade.observe, kFirstBatchWatch);
+}
+
 void watchFirstBatch(const Manifest& manifest, const ServiceState& before, bool is_upgrade,
                      Plan& plan) {
-  // The built-in services run no program of the user's, and a replica set has rules of its own.
-  if (!hasDefaultWatch(manifest) || manifest.isReplicaSet() ||
-      manifest.service.str() == kMasterService || manifest.service.str() == kIngressService ||
-      manifest.service.str() == kConsulService)
-    return;
+  // A replica set has rules of its own.
+  if (!hasDefaultWatch(manifest) || manifest.isReplicaSet() || isBuiltIn(manifest.service)) return;
   const auto is_batch = [](const Wave& wave) { return !batchOf(wave).empty(); };
   for (auto wave = plan.waves.begin(); wave != plan.waves.end(); ++wave) {
     const bool upgrades = is_upgrade && !itemsOf<StartStep>(planOf(wave->steps)).empty();

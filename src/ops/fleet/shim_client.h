@@ -1,11 +1,13 @@
 // Requests to one shim, pipelined on one stream (PROTOCOL.md).
 #pragma once
 
+#include <atomic>
 #include <cstdint>
 #include <functional>
 #include <map>
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <string>
 
 #include "base/cancel.h"
@@ -33,6 +35,8 @@ class ShimClient {
    public:
     [[nodiscard]] Result<void> data(std::string_view bytes);
     [[nodiscard]] Result<void> end();
+    // Lets a request go on that waits for its reader, however long that has taken.
+    [[nodiscard]] Result<void> resume();
 
    private:
     friend class ShimClient;
@@ -94,6 +98,10 @@ class ShimClient {
   // Fails every request under way and every later one. Not for the link's thread.
   void close(const std::string& why);
 
+  // Call it every second, from one thread. It pings a shim that owes an answer. Returns for how
+  // long that ping has been unanswered, once that exceeds `patience`, or a request has timed out
+  // too.
+  std::optional<Millis> findHang(Millis patience);
   // Call it before other threads use this. A shim of an older release then gets no new work.
   void setVersion(std::string version) { version_ = std::move(version); }
 
@@ -114,6 +122,7 @@ class ShimClient {
   [[nodiscard]] Result<void> send(const std::string& frame, Deadline deadline,
                                   const CancelToken* cancel);
   void hold(const protocol::Frame& frame, int times);
+  void noteSignOfLife();
   void onData(std::string_view bytes);
   void onClose(const Error& error);
   void onLastWord(std::string_view payload);
@@ -125,6 +134,14 @@ class ShimClient {
   const std::string host_;
   std::string version_;
   protocol::FrameDecoder decoder_;  // touched by the link's thread only
+
+  // Any sign of life resets these.
+  std::atomic<bool> awaits_ping_ = false;
+  std::atomic<bool> has_missed_deadline_ = false;
+  std::atomic<bool> is_quiet_ = false;  // since the last findHang()
+  // Touched by findHang() only.
+  SteadyTime checked_at_{};
+  Millis unanswered_{0};
 
   std::mutex holding_;  // guards these two
   int64_t held_ = 0;    // bytes that came and were not taken

@@ -34,6 +34,15 @@ Remedies adviseOnHost(const Planned& planned, const Snapshot& now, const Placeme
   // If nothing serves although an instance is out already, a second bad host is unlikely.
   const bool has_other_cause = serves || is_one_out;
   if (!has_peer || (!peer_serves && has_other_cause)) return {};
+  // The same holds if the attempt has cost this instance too. A further one would cost the next.
+  const auto served = [&](const Placed& one) {
+    return planned.plan.before && planned.plan.before->serving.contains(one.instance);
+  };
+  if (!is_recorded && is_one_out && !serves && std::ranges::any_of(failed, served)) return {};
+  // With a second instance stopped, the next attempt would take the last one that serves.
+  if (!is_recorded && !serves && !stoppedIndexes(now.desired).empty() &&
+      findServing(now).size() == 1)
+    return {};
   // Its other instances may have taken the change.
   if (is_recorded) there = failed;
   Remedies steps;
@@ -72,7 +81,7 @@ Remedies adviseOnFailures(const Planned& planned, const Snapshot& now,
   }
   const bool blames_target = by_host.size() > 1 || findServing(now).empty() ||
                              hostsOf(planned.intent.instances).size() == 1;
-  if (!is_recorded && planned.intent.is_rollback && blames_target)
+  if (!is_recorded && planned.intent.isRollback() && blames_target)
     appendTo(steps, forBadRollbackTarget(factsOf(now, planned.intent.setting.inventory),
                                          planned.intent.setting.version));
   // An instance that was stopped on a suspicion may have the only good host.
