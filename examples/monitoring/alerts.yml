@@ -75,6 +75,13 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: There is a critical problem of the kind {{ $labels.kind }}. Run 'clusterctl status'.
+      - alert: ClusterctlNeedsAttention
+        # These warnings have no other metric, and most of them end in an outage.
+        expr: cluster:clusterctl_problem:max{severity="warning", kind=~"expiry|registration|shim|machine"}
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: There is a problem of the kind {{ $labels.kind }}. Run 'clusterctl status'.
       - alert: ClusterctlServiceDegraded
         expr: >-
           0 < max by (cluster, service) (clusterctl_service_serving_instances)

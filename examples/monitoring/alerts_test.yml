@@ -85,6 +85,18 @@ tests:
           - exp_labels: {severity: critical, cluster: prod, kind: of-tomorrow}
             exp_annotations: {summary: "There is a critical problem of the kind of-tomorrow. Run 'clusterctl status'."}
       - {eval_time: 10m, alertname: ClusterctlClustersMixed, exp_alerts: []}
+  - name: a warning that has no other metric
+    interval: 1m
+    input_series:
+      - {series: 'clusterctl_master_leads{cluster="prod", instance="a"}', values: 1x10}
+      - {series: 'clusterctl_problem{cluster="prod", instance="a", kind="expiry", severity="warning"}', values: 1x10}
+      - {series: 'clusterctl_problem{cluster="prod", instance="a", kind="canary", severity="warning"}', values: 1x10}
+    alert_rule_test:
+      - eval_time: 10m
+        alertname: ClusterctlNeedsAttention
+        exp_alerts:
+          - exp_labels: {severity: warning, cluster: prod, kind: expiry}
+            exp_annotations: {summary: "There is a problem of the kind expiry. Run 'clusterctl status'."}
   - name: a problem that has a rule of its own fires only that one
     interval: 1m
     input_series:

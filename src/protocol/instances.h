@@ -9,6 +9,7 @@
 
 #include "protocol/backup_state.h"
 #include "protocol/disks.h"
+#include "protocol/host_faults.h"
 #include "protocol/links.h"
 #include "protocol/messages.h"
 
@@ -290,6 +291,7 @@ struct HostStatus {
   bool boot_hook = false;
   std::vector<LinkStatus> links{};  // of the requested service
   std::vector<DiskUse> disks{};     // only if the request names no service
+  HostFaults faults{};              // the same
 };
 
 }  // namespace cctl::protocol

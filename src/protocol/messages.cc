@@ -10,6 +10,7 @@
 #include "protocol/diagnostics.h"
 #include "protocol/disk_fields.h"
 #include "protocol/generation_spec.h"
+#include "protocol/host_fault_fields.h"
 #include "protocol/host_settings.h"
 #include "protocol/logs.h"
 #include "protocol/names.h"
@@ -101,7 +102,7 @@ CCTL_FIELDS(HelloReply) {
   v("cluster", m.cluster), v("host", m.host), v("root", m.root), v.maybe("advertise", m.advertise);
   v("boot_id", m.boot_id), v("acceptor", m.acceptor), v.maybe("membership", m.membership);
   v.maybe("registry_problem", m.registry_problem), v.maybe("link_problem", m.link_problem);
-  v("pid", m.pid), v("uid", m.uid);
+  v("pid", m.pid), v("uid", m.uid), v.maybe("new_machine", m.is_new_machine);
   v.maybe("user", m.user), v("now", m.now);
   v.maybe("addresses", m.addresses), v.maybe("operators", m.operators);
   v.maybe("commit_time", m.commit_time), v.maybe("boot_hook_problem", m.boot_hook_problem);
@@ -327,7 +328,7 @@ CCTL_FIELDS(HostStatus) {
   v("disk_total", m.disk_total), v("disk_free", m.disk_free), v("shim_version", m.shim_version);
   v.maybe("net_received", m.net_received), v.maybe("net_sent", m.net_sent);
   v("shim_since", m.shim_since), v("boot_hook", m.boot_hook), v.maybe("links", m.links);
-  v.maybe("disks", m.disks);
+  v.maybe("disks", m.disks), v.maybe("faults", m.faults);
 }
 CCTL_FIELDS(LogPosition) {
   v("inode", m.inode), v("offset", m.offset), v.maybe("stem", m.stem);

@@ -44,7 +44,8 @@ struct HelloReply {
   bool watched = false;        // a master has a watch open on this shim
   std::string default_user{};  // of a generation without `user`; empty: `user`
   std::vector<std::string> root_aliases{};  // further accounts with the UID 0
-  std::string closed_dir{};  // `root`, or a directory above it, that other users cannot enter
+  std::string closed_dir{};     // `root`, or a directory above it, that other users cannot enter
+  bool is_new_machine = false;  // as in HostFaults
 };
 
 struct ShutdownRequest {

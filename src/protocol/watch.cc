@@ -4,6 +4,7 @@
 
 #include "protocol/define.h"
 #include "protocol/disk_fields.h"
+#include "protocol/host_fault_fields.h"
 
 namespace cctl::protocol {
 
@@ -21,6 +22,7 @@ CCTL_DESCRIBE(GenerationRef) {
 CCTL_DESCRIBE(HostSample) {
   v("cpu", m.cpu), v("memory_used", m.memory_used), v("memory_total", m.memory_total);
   v("disk_used", m.disk_used), v("disk_total", m.disk_total), v.maybe("disks", m.disks);
+  v.maybe("faults", m.faults);
 }
 CCTL_DESCRIBE(ReleaseCopy) {
   v("id", m.id), v("service", m.service), v("version", m.version), v("digest", m.digest);

@@ -10,6 +10,7 @@
 #include "protocol/declare.h"
 #include "protocol/disks.h"
 #include "protocol/events.h"
+#include "protocol/host_faults.h"
 
 namespace cctl::protocol {
 
@@ -29,6 +30,7 @@ struct HostSample {
   uint64_t disk_used = 0;  // of the file system of ROOT
   uint64_t disk_total = 0;
   std::vector<DiskUse> disks{};  // only in a watch
+  HostFaults faults{};           // the same
   bool operator==(const HostSample&) const = default;
 };
 

@@ -113,7 +113,7 @@ Result<Beginning> planBirth(const std::vector<HostIdentity>& hosts, std::string 
 }
 
 Result<Beginning> planRecovery(const std::vector<HostIdentity>& hosts,
-                               const std::vector<HostIdentity>& fresh) {
+                               const std::vector<HostIdentity>& fresh, bool was_restored) {
   CCTL_TRY(const std::optional<Membership> newest, newestMembership(hosts));
   if (!newest)
     return fail(Code::kNotFound, "none of the hosts that answer holds a registry to recover");
@@ -131,7 +131,7 @@ Result<Beginning> planRecovery(const std::vector<HostIdentity>& hosts,
   const bool quorum = isQuorum(*newest, [&](const Member& member) {
     return isMember(MemberSet{old, false}, member.acceptor);
   });
-  if (quorum)
+  if (quorum && !was_restored)
     return fail(Code::kRefused,
                 "a quorum of the registry answers: nothing is to be recovered; replace members "
                 "with 'clusterctl registry members replace'");

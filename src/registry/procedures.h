@@ -49,9 +49,10 @@ struct Beginning {
                                           std::string cluster, uint64_t incarnation = 1);
 // Over the loss of the quorum, for ever: those of `hosts` that still hold the registry's newest
 // incarnation decide, and what only others held is lost. `fresh` are hosts to add, blank ones.
-// kRefused: a quorum is there. Set View::forced while it runs.
+// kRefused: a quorum is there, unless `was_restored`. Set View::forced while it runs.
 [[nodiscard]] Result<Beginning> planRecovery(const std::vector<HostIdentity>& hosts,
-                                             const std::vector<HostIdentity>& fresh);
+                                             const std::vector<HostIdentity>& fresh,
+                                             bool was_restored = false);
 
 // What a host would be as a member. kRefused: it holds what another registry, or this one before it
 // was recovered without it, left there, which must be discarded first (AcceptorAct::kDiscard).

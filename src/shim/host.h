@@ -70,6 +70,7 @@ struct Host {
   // The processes that watch a service on the naming socket.
   std::function<std::set<int>(const std::string& service)> watchers_of = {};
   std::function<LookupClients(const std::string& service)> lookups_of = {};
+  std::function<protocol::HostFaults()> faults = {};
   StorageWatch storage{loop, root};
   OomLog oom_log = OomLog();
 

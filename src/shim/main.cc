@@ -9,6 +9,7 @@
 #include <string_view>
 #include <vector>
 
+#include "base/digest.h"
 #include "base/file.h"
 #include "base/version.h"
 #include "model/core/host_paths.h"
@@ -24,6 +25,7 @@
 #include "shim/install/host_address.h"
 #include "shim/install/identity.h"
 #include "shim/install/install.h"
+#include "shim/install/machine.h"
 #include "shim/install/root_lock.h"
 #include "shim/launch/keeper.h"
 #include "shim/nat/host_setup.h"
@@ -125,6 +127,10 @@ Result<int> runInstall(Arguments& arguments) {
   if (arguments.takeFlag("--prefer-ipv4")) {
     CCTL_TRY(request.advertise, chooseHostAddress(request.root, request.advertise));
   }
+  request.confirms_machine = arguments.takeFlag("--confirm-machine");
+  request.arrival.address = arguments.take("--ssh-address");
+  const std::string port = arguments.take("--ssh-port");
+  std::from_chars(port.data(), port.data() + port.size(), request.arrival.port);
   request.boot_hook = !arguments.takeFlag("--no-boot-hook");
   for (const std::string& text : arguments.takeAll("--operator")) {
     CCTL_TRY(const unsigned uid, parseUid(text));
@@ -175,6 +181,16 @@ Error told(const Fd& ready, const Error& error) {
   return error;
 }
 
+// Keeps the lock, so that the boot hook starts no other shim. `install` and `uninstall` end it.
+[[noreturn]] void holdClone(const std::string& root, const Fd& lock, Fd ready) {
+  const std::string why = whyCloneIsHeld(root);
+  tellFacts(root, lock, 0, sha256HexOfFile("/proc/self/exe").value_or("unknown"), why);
+  say(2, "clusterctl-shim: " + why);
+  if (ready) say(ready.get(), fmt::format("{}{}", kDeaf, why));
+  ready.reset();
+  for (;;) ::pause();
+}
+
 Result<int> runForeground(Arguments& arguments) {
   CCTL_TRY(Fd ready, takeFd(arguments, "--ready-fd"));
   CCTL_TRY(const std::string root, takeRoot(arguments));
@@ -183,6 +199,7 @@ Result<int> runForeground(Arguments& arguments) {
   auto lock = lockRoot(root, !ready);
   if (!lock && lock.error().code == Code::kCancelled) return kLeftByOrder;
   if (!lock) return fail(told(ready, lock.error()));
+  if (detectClone(root)) holdClone(root, *lock, std::move(ready));
   SharedFds fds;
   fds.lock = std::move(*lock);
   if (auto made = fds.makeMissing(); !made) return fail(told(ready, made.error()));

@@ -138,6 +138,7 @@ struct Installed {
   Build build;
   std::string digest;
   bool running = false;
+  bool is_new_machine = false;
   bool unchanged = false;                   // `install` found all as it wants it
   std::optional<std::string> no_boot_hook;  // `install` could not set it up: the reason given
   std::string link_problem;                 // why it could not be started again
@@ -167,6 +168,7 @@ Installed parseInstalled(const std::optional<std::string>& info) {
       if (uid.is_number_unsigned()) installed.operators.insert(uid.get<unsigned long>());
   if (json->contains("boot_hook") && !flag("boot_hook")) installed.no_boot_hook = text("reason");
   installed.running = flag("running");
+  installed.is_new_machine = flag("new_machine");
   installed.unchanged = flag("unchanged");
   return installed;
 }
@@ -181,6 +183,8 @@ Result<HostProbe> parseProbe(const HostLink& link, const std::string& text) {
   probe.home = facts["home"];
   probe.uid = std::strtoul(facts["uid"].c_str(), nullptr, 10);
   probe.server_address = serverAddress(facts["connection"]);
+  if (!probe.server_address.empty())
+    probe.server_port = facts["connection"].substr(facts["connection"].rfind(' ') + 1);
   probe.systemd = facts.contains("systemd");
   if (!facts["info"].empty()) probe.shim_info = facts["info"];
   probe.asleep = probe.shim_info && !parseInstalled(probe.shim_info).running;
@@ -197,6 +201,7 @@ bool isUpToDate(const Installed& installed, const HostProbe& probe,
   // Another login that may become root is let in by the installer.
   if (probe.uid != 0 && !installed.operators.contains(probe.uid)) return false;
   if (!installed.link_problem.empty()) return false;
+  if (installed.is_new_machine && request.confirms_machine) return false;
   if (installed.digest == request.shim_sha256) return true;
   return installed.build > Build{request.shim_version, request.shim_commit_time};
 }
@@ -312,6 +317,10 @@ std::vector<std::string> installArguments(const HostProbe& probe, const Bootstra
   if (!advertise.empty()) arguments.insert(arguments.end(), {"--advertise", advertise});
   arguments.insert(arguments.end(), {"--operator", std::to_string(probe.uid)});
   if (!request.advertise) arguments.emplace_back("--prefer-ipv4");
+  if (!probe.server_port.empty())
+    arguments.insert(arguments.end(),
+                     {"--ssh-address", probe.server_address, "--ssh-port", probe.server_port});
+  if (request.confirms_machine) arguments.emplace_back("--confirm-machine");
   return arguments;
 }
 

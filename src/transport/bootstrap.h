@@ -22,6 +22,7 @@ struct HostProbe {
   std::string user, home;  // the login
   unsigned long uid = 0;
   std::string server_address;  // the host's own address as SSH_CONNECTION shows it; may be empty
+  std::string server_port;     // the same
   bool systemd = false;        // it runs there
   // The JSON line that `clusterctl-shim info` prints; nullopt when there is no shim in ROOT. Bytes
   // from the host: parse with parseJson.
@@ -46,7 +47,8 @@ struct BootstrapRequest {
   std::string shim_machine = "x86_64";  // the only uname -m that it runs on
   std::string_view shim_aarch64;        // replaces `shim` on aarch64 hosts; may be empty
   Become become = Become::kNone;
-  bool force = false;  // run the install command although this very shim runs already
+  bool force = false;             // run the install command although this very shim runs already
+  bool confirms_machine = false;  // accept a clone, or another machine ID, as this host
 };
 
 struct BootstrapResult {

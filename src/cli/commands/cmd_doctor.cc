@@ -203,9 +203,11 @@ Result<std::vector<ops::Finding>> findOtherSettings(Context& context,
 
 // The examination of the hosts and of the registry goes deeper than the common list does.
 bool isFoundAlready(const serve::ClusterProblem& problem) {
-  return problem.service.empty() && problem.kind != serve::ProblemKind::kAlert &&
-         problem.kind != serve::ProblemKind::kUndelivered &&
-         problem.kind != serve::ProblemKind::kExpiry;
+  using Kind = serve::ProblemKind;
+  const bool is_restored_registry = problem.kind == Kind::kRegistry && problem.host.empty();
+  return problem.service.empty() && !is_restored_registry && problem.kind != Kind::kAlert &&
+         problem.kind != Kind::kUndelivered && problem.kind != Kind::kExpiry &&
+         problem.kind != Kind::kMachine;
 }
 
 // Without a registry, these are the problems that the hosts alone show.
@@ -222,6 +224,7 @@ void addProblems(ops::Operation& operation, bool has_registry, Examination& exam
   std::set<HostName> unreachable;
   for (const ops::HostExam& exam : examination.exams) {
     ops::HostReport report{{}, exam.instances};
+    report.status.faults.is_new_machine = exam.hello.is_new_machine;
     if (exam.reply) {
       report.status.disk_free = exam.reply->disk_free;
       report.status.disk_total = exam.reply->disk_total;
@@ -234,11 +237,12 @@ void addProblems(ops::Operation& operation, bool has_registry, Examination& exam
   if (has_registry) {
     examination.outages = outageReport(inventory, wanted.supervision, wanted.desired, unreachable);
     ops::addDetails(operation, reports, nullptr, wanted);
-    examination.problems =
-        serve::problemsOf({inventory, reports, wanted, nullptr,
-                           examination.etcd ? serve::faultsOf(*examination.etcd)
-                                            : serve::faultsOf(*examination.registry),
-                           readOpenAlerts(operation, wanted)});
+    examination.problems = serve::problemsOf(
+        {inventory, reports, wanted, nullptr,
+         examination.etcd ? serve::faultsOf(*examination.etcd)
+                          : serve::faultsOf(*examination.registry),
+         readOpenAlerts(operation, wanted),
+         has_quorum ? serve::runClusterChecks(operation, reports) : serve::ClusterChecks()});
   } else {
     examination.problems = serve::problemsOf({inventory, reports, wanted});
     std::erase_if(examination.problems, isFoundAlready);

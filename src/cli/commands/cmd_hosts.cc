@@ -142,6 +142,7 @@ Result<int> runBootstrap(Context& context, const std::vector<std::string>& names
   const bool dry_run = context.globals().dry_run;
   if (!dry_run)
     context.progress().phase(fmt::format("placing the shim on {}", counted(hosts.size(), "host")));
+  fleet->confirmMachines();
   fleet->begin(hosts, ops::Need::kPlaced);
   auto results = fleet->awaitAll(hosts);
   const auto made_root = makeShimsRoot(*fleet, results, dry_run);
@@ -288,6 +289,7 @@ struct Leaving {
   ops::HostConnection* connection = nullptr;
   std::string root;  // absolute
   std::string cluster, host;
+  bool is_clone = false;  // `host` is another machine of the inventory, which must stay as it is
 };
 
 Result<Leaving> lookAtLeaving(Context& context, ops::Fleet& fleet, const HostName& name) {
@@ -301,6 +303,8 @@ Result<Leaving> lookAtLeaving(Context& context, ops::Fleet& fleet, const HostNam
   const ops::RootOwner owner = ops::ownerOfRoot(probe);
   leaving.cluster = owner.cluster;
   leaving.host = owner.host;
+  leaving.is_clone = owner.may_be_copy && owner.host != name.str() &&
+                     fleet.inventory().findHost(HostName(owner.host)) != nullptr;
   return leaving;
 }
 
@@ -353,7 +357,8 @@ Result<void> withdrawAndTakeOff(Context& context, const std::vector<Leaving>& le
   std::set<HostName> names;
   for (const Leaving& one : leaving) {
     names.insert(one.connection->name);
-    if (one.cluster == (*context.inventory())->cluster) names.insert(HostName(one.host));
+    if (one.cluster == (*context.inventory())->cluster && !one.is_clone)
+      names.insert(HostName(one.host));
   }
   const std::vector<HostName>& all = (*context.inventory())->host_order;
   if (purge && std::all_of(all.begin(), all.end(),
@@ -446,7 +451,8 @@ Result<int> runUnbootstrap(Context& context, const UnbootstrapOptions& options) 
     std::set<HostName> cleared;
     for (size_t i = 0; i < leaving.size(); ++i) {
       results.emplace(leaving[i].connection->name, taken[i]);
-      if (taken[i]) cleared.insert({leaving[i].connection->name, HostName(leaving[i].host)});
+      if (taken[i]) cleared.insert(leaving[i].connection->name);
+      if (taken[i] && !leaving[i].is_clone) cleared.insert(HostName(leaving[i].host));
     }
     return cleared;
   };

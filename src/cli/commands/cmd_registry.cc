@@ -12,6 +12,7 @@
 #include "cli/format/report.h"
 #include "model/core/node_set.h"
 #include "ops/core/host_errors.h"
+#include "ops/effects/restored_registry.h"
 #include "ops/engine/sync.h"
 #include "ops/fleet/fleet_acceptors.h"
 #include "ops/state/registry_care.h"
@@ -238,6 +239,14 @@ std::vector<std::string> leftOut(const registry::Beginning& beginning) {
   return left;
 }
 
+constexpr std::string_view kLossWithoutMembers =
+    "Data that only the lost members had is lost: the newest changes may be undone, including "
+    "writes that were reported as successful. The lost members can never rejoin with their current "
+    "state. If they are only disconnected or switched off, bring one back instead";
+constexpr std::string_view kLossAfterRestore =
+    "That data is older than the hosts. The versions that they run are kept. Other changes since "
+    "the snapshot are lost, such as moves, stops, counts and revoked tokens";
+
 Result<int> runRecover(Context& context, const std::vector<std::string>& texts) {
   CCTL_TRY(const Inventory* inventory, context.inventory());
   if (inventory->registry_engine == RegistryEngine::kEtcd && texts.empty())
@@ -248,16 +257,18 @@ Result<int> runRecover(Context& context, const std::vector<std::string>& texts) 
   std::vector<HostName> placed;
   for (const std::string& host : fresh) placed.push_back(HostName(host));
   if (!context.globals().dry_run) fleet->begin(placed, ops::Need::kPlaced);
+  CCTL_TRY(ops::Operation * operation, context.operation());
+  // Without a quorum, there is nothing to compare the hosts with.
+  const ops::HostsAhead ahead =
+      ops::findHostsAhead(*operation, inventory->host_order).value_or(ops::HostsAhead());
+  const bool was_restored = !ahead.empty();
   CCTL_TRY(const registry::Beginning beginning,
-           ops::planRegistryRecovery(*registers, *inventory, fresh));
+           ops::planRegistryRecovery(*registers, *inventory, fresh, was_restored));
   const std::vector<std::string> members = hostsOf(beginning.first.now.members);
-  context.progress().warning(
-      "", fmt::format(
-              "the registry continues with the data held by {}. Data that only the lost members "
-              "had is lost: the newest changes may be undone, including writes that were reported "
-              "as successful. The lost members can never rejoin with their current state. If they "
-              "are only disconnected or switched off, bring one back instead",
-              foldNodeSet(hostsOf(beginning.council.now.members))));
+  context.progress().warning("",
+                             fmt::format("the registry continues with the data held by {}. {}",
+                                         foldNodeSet(hostsOf(beginning.council.now.members)),
+                                         was_restored ? kLossAfterRestore : kLossWithoutMembers));
   if (const auto left = leftOut(beginning); !left.empty())
     context.progress().warning(
         foldNodeSet(left),
@@ -270,7 +281,8 @@ Result<int> runRecover(Context& context, const std::vector<std::string>& texts) 
   }
   CCTL_CHECK(context.confirm("Recover the registry by force?"));
   if (!context.globals().yes)
-    CCTL_CHECK(ops::checkRecoveryStands(*registers, beginning, *inventory, fresh));
+    CCTL_CHECK(ops::checkRecoveryStands(*registers, beginning, *inventory, fresh, was_restored));
+  CCTL_CHECK(ops::recordLostDeploys(*operation, ahead));
   CCTL_CHECK(registers->recover(beginning));
   CCTL_TRY(const auto after, registers->membership());
   context.printEither(membersJson(*after),

@@ -41,6 +41,7 @@ struct StatusView {
   ops::WantedView wanted;
   serve::MemberFaults unusable_members;
   std::vector<serve::AlertView> alerts;
+  serve::ClusterChecks checks;
   WallTime now{};
 };
 
@@ -67,6 +68,8 @@ Result<StatusView> probeStatus(Context& context, const std::optional<Target>& ta
   view.wanted = ops::readWanted(*operation);
   ops::addDetails(*operation, view.reports, target ? &*target : nullptr, view.wanted);
   view.alerts = readOpenAlerts(*operation, view.wanted);
+  if (!view.wanted.error && !target)
+    view.checks = serve::runClusterChecks(*operation, view.reports);
   if (view.wanted.error || context.backend() != nullptr || view.is_limited || target) return view;
   if (operation->inventory().registry_engine == RegistryEngine::kEtcd) {
     CCTL_TRY(const ops::EtcdReport etcd, examineEtcd(context));
@@ -181,9 +184,9 @@ OutageReport outagesOf(Context& context, const StatusView& view,
 serve::ClusterProblems problemsOf(Context& context, const StatusView& view,
                                   const std::optional<Target>& target) {
   if (isUntouched(view)) return {};
-  serve::ClusterProblems problems =
-      serve::problemsOf({**context.inventory(), view.reports, view.wanted,
-                         target ? &*target : nullptr, view.unusable_members, view.alerts});
+  serve::ClusterProblems problems = serve::problemsOf(
+      {**context.inventory(), view.reports, view.wanted, target ? &*target : nullptr,
+       view.unusable_members, view.alerts, view.checks});
   std::erase_if(problems, [&](const serve::ClusterProblem& one) {
     return target && target->index && one.index && one.index != target->index;
   });
@@ -265,13 +268,11 @@ std::string statusText(Context& context, const StatusView& view,
         "\n";
   for (const auto& [instance, host] : missing) instances.insert(instance);
   for (const std::string& name : serving) idle.erase(name);
-  text += fmt::format("{} of {} ready{}; {} of {} reached{}\n", ready.size(),
-                      counted(instances.size(), "instance"),
-                      idle.empty() ? "" : fmt::format(", {} serving", serving.size()),
-                      view.reports.size() - unreachable, counted(view.reports.size(), "host"),
-                      view.wanted.error && unreachable > 0
-                          ? "; the instances of the others are not counted"
-                          : "");
+  text += fmt::format(
+      "{} of {} ready{}; {} of {} reached{}\n", ready.size(), counted(instances.size(), "instance"),
+      idle.empty() ? "" : fmt::format(", {} serving", serving.size()),
+      view.reports.size() - unreachable, counted(view.reports.size(), "host"),
+      view.wanted.error && unreachable > 0 ? "; the instances of the others are not counted" : "");
   return text;
 }
 
@@ -449,7 +450,8 @@ Result<int> runAgain(Context& context, const std::optional<Target>& target,
                           operation->identity, operation->command};
   StatusView last;
   {
-    ops::StatusFeed feed(watching, hosts, target ? target->filter() : "", *interval, shower.needs_manifests);
+    ops::StatusFeed feed(watching, hosts, target ? target->filter() : "", *interval,
+                         shower.needs_manifests);
     const Look look = [&] {
       WatchedView view = viewOf(feed, hosts);
       view.status.is_limited = hosts.size() < operation->inventory().hosts.size();
@@ -641,7 +643,8 @@ std::optional<serve::Capacity> capacityOf(Context& context, const StatusView& vi
 
 std::string hostsText(const WatchedView& view, const std::optional<serve::Capacity>& capacity,
                       const Painter& painter) {
-  Table table({"HOST", "LOAD", "CPUS", "MEMORY", "OF", "MEM RESERVED", "CPU RESERVED", "NO LIMIT", "DISK FREE", "OF", "RECEIVED", "SENT", "UP"},
+  Table table({"HOST", "LOAD", "CPUS", "MEMORY", "OF", "MEM RESERVED", "CPU RESERVED", "NO LIMIT",
+               "DISK FREE", "OF", "RECEIVED", "SENT", "UP"},
               {"SENT", "RECEIVED", "NO LIMIT", "UP", "CPU RESERVED", "CPUS", "OF"});
   std::string errors;
   for (const auto& [host, report] : view.status.reports) {
@@ -656,8 +659,9 @@ std::string hostsText(const WatchedView& view, const std::optional<serve::Capaci
                humanSize(s.memory_total - std::min(s.memory_total, s.memory_available)),
                humanSize(s.memory_total), reserved ? humanSize(reserved->memory) : "-",
                reserved ? fmt::format("{:g}", static_cast<double>(reserved->cpu) / 1000) : "-",
-               reserved ? std::to_string(reserved->without_memory_limit) : "-", humanSize(s.disk_free), humanSize(s.disk_total),
-               rateText(rates.received), rateText(rates.sent), humanDuration(s.uptime)});
+               reserved ? std::to_string(reserved->without_memory_limit) : "-",
+               humanSize(s.disk_free), humanSize(s.disk_total), rateText(rates.received),
+               rateText(rates.sent), humanDuration(s.uptime)});
   }
   return (table.empty() ? "" : table.text(painter)) + errors;
 }
@@ -676,7 +680,8 @@ std::string topText(Context& context, const WatchedView& view,
   const auto capacity = capacityOf(context, view.status, target);
   const std::string losses =
       capacity && !view.status.is_limited && isAnyFailingOver(*view.status.wanted.deployed, target)
-          ? wrapped(hostLossText(capacity->critical, target ? target->text() : "", painter), painter.tableColumns())
+          ? wrapped(hostLossText(capacity->critical, target ? target->text() : "", painter),
+                    painter.tableColumns())
           : "";
   const std::vector<Usage> usages = usagesOf(view, target);
   const std::string instances = instancesText(usages, painter);
@@ -728,9 +733,9 @@ Result<int> runTop(Context& context, WatchOptions options) {
     options.interval = "1s";
   }
   CCTL_TRY(const std::optional<Target> target, parseOptionalTarget(context, options.target));
-  const Shower shower{
-      [&](const WatchedView& view) { return topText(context, view, target); },
-      [&](const WatchedView& view) { return topJson(context, view, target); }, 2, true};
+  const Shower shower{[&](const WatchedView& view) { return topText(context, view, target); },
+                      [&](const WatchedView& view) { return topJson(context, view, target); }, 2,
+                      true};
   return runAgain(context, target, options, shower);
 }
 

@@ -7,6 +7,7 @@
 #include "cli/exit_codes.h"
 #include "cli/format/registry_text.h"
 #include "cli/format/report.h"
+#include "ops/effects/restored_registry.h"
 #include "ops/etcd/registry_migration.h"
 
 namespace cctl::cli {
@@ -117,6 +118,10 @@ Result<int> runEtcdRecover(Context& context) {
     return kExitOk;
   }
   CCTL_CHECK(context.confirm("Make the data in etcd replace anything newer on the hosts?"));
+  CCTL_TRY(ops::Operation * operation, context.operation());
+  // Commands refuse an etcd whose incarnation is behind that of the hosts.
+  if (const auto ahead = ops::findHostsAhead(*operation, fleet->inventory().host_order))
+    CCTL_CHECK(ops::recordLostDeploys(*operation, *ahead));
   CCTL_CHECK(registers->swapConfig(next));
   context.printEither({{"format", 1}, {"engine", "etcd"}, {"incarnation", next.incarnation}},
                       fmt::format("registry: recovered as incarnation {}; run 'clusterctl sync'\n",

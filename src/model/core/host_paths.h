@@ -242,6 +242,7 @@ inline std::string shimDir(std::string_view root) { return join(root, "shim"); }
 inline std::string ipv4ChoiceFile(std::string_view root) {
   return join(shimDir(root), "chose-ipv4");
 }
+inline std::string machineFile(std::string_view root) { return join(shimDir(root), "machine"); }
 // flock(2)ed while the shim is placed or upgraded.
 inline std::string bootstrapLock(std::string_view root) {
   return join(shimDir(root), "bootstrap.lock");

@@ -245,6 +245,8 @@ Result<void> Fleet::connectShim(const Host& host, Slot& slot, const CancelToken*
   if (!opened && options_.dry_run && opened.error().code == Code::kNotFound)
     return standIn(host, connection, opened.error());
   if (opened && may_place && isOlderShim(connection.hello)) opened = fail(Code::kNotFound, "older");
+  if (opened && may_place && confirms_machines_ && connection.hello.is_new_machine)
+    opened = fail(Code::kNotFound, "another machine");
   if (opened && may_place && !connection.hello.link_problem.empty())
     opened = mend(host, connection, cancel);
   else if (!opened && may_place) {
@@ -383,7 +385,8 @@ Result<void> Fleet::place(const Host& host, HostConnection& connection) {
   const bool force =
       options_.force_bootstrap || !connection.mended.empty() || lacksRoot(connection);
   CCTL_TRY(const ssh::BootstrapResult result,
-           installShim(inventory_, {options_.shim, options_.forks, force}, connection, cancel_));
+           installShim(inventory_, {options_.shim, options_.forks, force, confirms_machines_},
+                       connection, cancel_));
   connection.root = result.probe.root;
   if (result.boot_hook_problem)
     events_.warning(host.name.str(), fmt::format("services will not start after a reboot: {}",

@@ -2,6 +2,7 @@
 // time, each with its shim.
 #pragma once
 
+#include <atomic>
 #include <condition_variable>
 #include <deque>
 #include <functional>
@@ -53,6 +54,9 @@ class Fleet final : public HostPool {
                                                              const CancelToken* cancel);
   // Waits for no host that is still silent: only a shim that is being placed is placed.
   ~Fleet() override;
+
+  // From now on, Need::kPlaced accepts a clone, or another machine ID, as the host of that name.
+  void confirmMachines() { confirms_machines_ = true; }
 
   void begin(const std::vector<HostName>& hosts, Need need) override;
   bool beginOnDemand(Need need) override;
@@ -131,6 +135,7 @@ class Fleet final : public HostPool {
 
   const Inventory& inventory_;
   const FleetOptions options_;
+  std::atomic<bool> confirms_machines_ = false;
   EventSink& events_;
   const CancelToken* cancel_;
   CancelToken ending_;   // of the fleet, or with what it is for

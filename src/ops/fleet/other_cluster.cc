@@ -44,7 +44,9 @@ RootOwner ownerOfRoot(const ssh::HostProbe& probe) {
   const auto text = [&](const char* key) {
     return info.contains(key) && info[key].is_string() ? info[key].get<std::string>() : "";
   };
-  return {.cluster = text("cluster"), .host = text("host")};
+  return {.cluster = text("cluster"),
+          .host = text("host"),
+          .may_be_copy = info.contains("may_be_copy")};
 }
 
 Result<void> checkRootOwner(const Inventory& inventory, const HostName& host,

@@ -16,6 +16,7 @@ namespace cctl::ops {
 struct RootOwner {
   std::string cluster{};
   std::string host{};
+  bool may_be_copy = false;  // its machine ID or its address has changed since
 };
 RootOwner ownerOfRoot(const ssh::HostProbe& probe);
 

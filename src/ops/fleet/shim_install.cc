@@ -29,6 +29,7 @@ Result<ssh::BootstrapResult> installShim(const Inventory& inventory, const ShimI
   request.shim_commit_time = thisBuild().commit_time;
   if (host.ssh.become == Become::kSudo) request.become = ssh::Become::kSudo;
   request.force = install.force;
+  request.confirms_machine = install.confirms_machine;
   const size_t at_once = std::min(install.forks, inventory.hosts.size());
   const size_t size = std::max(request.shim.size(), request.shim_aarch64.size());
   const Millis sending = std::min(Millis(size * at_once / kSlowLine), kLongestSending);

@@ -19,6 +19,7 @@ struct ShimInstall {
   const ShimImage& shim;
   size_t forks = 1;    // hosts that are served at once
   bool force = false;  // also if the shim is up to date
+  bool confirms_machine = false;
 };
 [[nodiscard]] Result<ssh::BootstrapResult> installShim(const Inventory& inventory,
                                                        const ShimInstall& install,

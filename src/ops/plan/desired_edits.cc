@@ -338,6 +338,15 @@ DesiredEdit recordProven(GoodSpec good) {
   return {[good = std::move(good)](Desired& desired) { recordGood(desired, good); }};
 }
 
+DesiredEdit adoptLostDeploy(GoodSpec deployed) {
+  return {[deployed = std::move(deployed)](Desired& desired) {
+    desired.version = desired.last_good = deployed.version;
+    desired.spec_digest = deployed.spec;
+    desired.targets = {};
+    recordGood(desired, deployed);
+  }};
+}
+
 DesiredEdit recordSkips(std::set<HostName> hosts) {
   return {[hosts = std::move(hosts)](Desired& desired) {
     for (const HostName& host : hosts) desired.left_on.insert(host.str());

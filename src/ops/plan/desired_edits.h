@@ -34,6 +34,8 @@ DesiredEdit recordAwaitsRestore(bool awaits);
 // Fills in `deployed`. nullopt removes the record.
 DesiredEdit recordTaskRun(std::optional<TaskRun> run);
 DesiredEdit recordProven(GoodSpec good);
+// For a deploy that the hosts run, and that a restored registry has lost.
+DesiredEdit adoptLostDeploy(GoodSpec deployed);
 // These hosts have missed a change, and must catch up when they return.
 DesiredEdit recordSkips(std::set<HostName> hosts);
 // Without effect if the register no longer has `revision` (0: any).

@@ -256,6 +256,11 @@ class Judge {
   }
 
   void judgeDisk(const protocol::DiskUse& disk) {
+    // The shim reports the disk of ROOT among its damages.
+    if (!disk.unwritable.empty() && !disk.path.empty() && !disk.isNearlyFull())
+      add(Trouble::kDamaged, Level::kBad,
+          fmt::format("the disk at {} cannot be written: {}", disk.path, disk.unwritable))
+          .next = byHand("see dmesg there, and repair the disk");
     if (disk.lacksBytes()) addFullDisk(Trouble::kDiskFull, disk.path, disk.free, disk.total);
     if (disk.lacksInodes())
       addFullDisk(Trouble::kInodesFull, disk.path, disk.inodes_free, disk.inodes_total);

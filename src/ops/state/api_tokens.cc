@@ -36,6 +36,7 @@ JsonText encodeTokens(const ApiTokens& tokens) {
     list.back().update({{"expires", limits.expires ? Json(formatTime(*limits.expires)) : Json()},
                         {"services", limits.services},
                         {"allow_privileged", limits.allow_privileged}});
+    if (token.last_used) list.back()["last_used"] = formatTime(*token.last_used);
   }
   return {dumpJson({{"format", kTokensFormat}, {"tokens", list}})};
 }
@@ -65,6 +66,7 @@ Result<ApiTokens> decodeTokens(const std::string& key, const JsonText& value) {
                         one.value("created_by", ""),
                         are_limited ? decodeTokenLimits(one) : TokenLimits()});
       ApiToken& token = tokens.back();
+      if (const auto used = parseTime(one.value("last_used", ""))) token.last_used = *used;
       token.limits.settings = token.digest.starts_with(kSettingsDigestPrefix);
       if (token.limits.settings) token.digest.erase(0, kSettingsDigestPrefix.size());
     }
@@ -133,6 +135,19 @@ Result<std::vector<ApiToken>> readApiTokens(registry::Registers& registers) {
   tokens.insert(tokens.end(), limited.begin(), limited.end());
   std::ranges::stable_sort(tokens, {}, &ApiToken::created);
   return tokens;
+}
+
+Result<std::vector<ApiToken>> readLimitedTokens(registry::Registers& registers) {
+  return readTokensIn(registers, kLimitedTokensKey);
+}
+
+Result<void> recordTokenUse(registry::Registers& registers, const std::string& digest,
+                            WallTime at) {
+  return changeTokens(registers, kLimitedTokensKey, /*dry_run=*/false, [&](ApiTokens& tokens) {
+    for (ApiToken& token : tokens)
+      if (token.digest == digest) token.last_used = std::max(at, token.last_used.value_or(at));
+    return Result<void>();
+  });
 }
 
 Result<void> addApiToken(registry::Registers& registers, const ApiToken& token, bool dry_run) {

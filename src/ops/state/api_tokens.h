@@ -38,6 +38,7 @@ struct ApiToken {
   WallTime created{};
   std::string created_by;
   TokenLimits limits{};
+  std::optional<WallTime> last_used{};  // roughly; recorded only if it has an expiry
 
   bool isLimited() const { return role == TokenRole::kDeploy || limits.expires; }
 };
@@ -49,6 +50,11 @@ bool looksLikeApiToken(std::string_view secret);
 
 // In the order of their creation.
 [[nodiscard]] Result<std::vector<ApiToken>> readApiTokens(registry::Registers& registers);
+// Only those that can have an expiry. It takes one read.
+[[nodiscard]] Result<std::vector<ApiToken>> readLimitedTokens(registry::Registers& registers);
+// Does nothing if the token is gone.
+[[nodiscard]] Result<void> recordTokenUse(registry::Registers& registers, const std::string& digest,
+                                          WallTime at);
 // kRefused if the name is taken, or if there are too many tokens.
 [[nodiscard]] Result<void> addApiToken(registry::Registers& registers, const ApiToken& token,
                                        bool dry_run);

@@ -348,7 +348,8 @@ Result<void> checkIsNoMember(const registry::HostIdentity& host) {
 
 Result<registry::Beginning> planRegistryRecovery(registry::QuorumRegisters& registers,
                                                  const Inventory& inventory,
-                                                 const std::vector<std::string>& fresh) {
+                                                 const std::vector<std::string>& fresh,
+                                                 bool was_restored) {
   std::vector<std::string> hosts;
   for (const HostName& host : inventory.host_order) hosts.push_back(host.str());
   std::vector<registry::HostIdentity> all, held, named, added;
@@ -371,7 +372,7 @@ Result<registry::Beginning> planRegistryRecovery(registry::QuorumRegisters& regi
   held.erase(std::remove_if(held.begin(), held.end(), isOther), held.end());
   for (const auto& [host, answer] : registers.identities(fresh))
     added.push_back(identityOf(host, answer));
-  CCTL_TRY(registry::Beginning beginning, registry::planRecovery(held, added));
+  CCTL_TRY(registry::Beginning beginning, registry::planRecovery(held, added, was_restored));
   // Every survivor decides and is carried over from, but the members are to be an odd number.
   std::vector<Member>& members = beginning.first.now.members;
   const size_t all_of_them = members.size();
@@ -386,9 +387,10 @@ Result<registry::Beginning> planRegistryRecovery(registry::QuorumRegisters& regi
 
 Result<void> checkRecoveryStands(registry::QuorumRegisters& registers,
                                  const registry::Beginning& planned, const Inventory& inventory,
-                                 const std::vector<std::string>& fresh) {
+                                 const std::vector<std::string>& fresh, bool was_restored) {
   registers.retryAbsent();
-  CCTL_TRY(const registry::Beginning now, planRegistryRecovery(registers, inventory, fresh));
+  CCTL_TRY(const registry::Beginning now,
+           planRegistryRecovery(registers, inventory, fresh, was_restored));
   if (now.council == planned.council && now.first == planned.first) return {};
   return fail(Code::kRefused,
               "other members answer than when it was asked whether to recover: nothing was "

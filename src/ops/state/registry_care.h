@@ -77,15 +77,17 @@ struct MembersWish {
                                                          const MembersWish& wish);
 
 // What a recovery would do, from what the hosts of the inventory hold; `fresh` are to be added.
-// kRefused: a quorum is there, or only hosts that registry.hosts does not name hold anything.
+// kRefused: a quorum is there without `was_restored`, or only hosts that registry.hosts does not
+// name hold anything.
 [[nodiscard]] Result<registry::Beginning> planRegistryRecovery(
     registry::QuorumRegisters& registers, const Inventory& inventory,
-    const std::vector<std::string>& fresh);
+    const std::vector<std::string>& fresh, bool was_restored = false);
 // kRefused when it would do something else by now, or nothing: the question whether to go on may
 // have stood for long.
 [[nodiscard]] Result<void> checkRecoveryStands(registry::QuorumRegisters& registers,
                                                const registry::Beginning& planned,
                                                const Inventory& inventory,
-                                               const std::vector<std::string>& fresh);
+                                               const std::vector<std::string>& fresh,
+                                               bool was_restored = false);
 
 }  // namespace cctl::ops

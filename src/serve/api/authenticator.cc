@@ -1,6 +1,7 @@
 #include "serve/api/authenticator.h"
 
 #include "base/digest.h"
+#include "serve/core/expiries.h"
 
 namespace cctl::serve {
 namespace {
@@ -10,9 +11,10 @@ constexpr Millis kRefreshPatience{5'000};
 
 }  // namespace
 
-Authenticator::Authenticator(registry::Registers& registers, const Clock& clock)
+Authenticator::Authenticator(registry::Registers& registers, const Clock& clock, OnTokens on_tokens)
     : registers_(registers),
       clock_(clock),
+      on_tokens_(std::move(on_tokens)),
       tokens_(fail(Code::kNoQuorum, "the registry has not answered yet")),
       refresher_([this] { refreshUntilStopped(); }) {}
 
@@ -44,9 +46,22 @@ void Authenticator::refreshUntilStopped() {
       }
     }
     refreshed_.notify();
+    if (read && on_tokens_) on_tokens_(*read);
+    if (read) recordUses(*read);
     if (pauseFor(kLeastRefreshGap, stopping_))
       awaitToken(*request, Deadline::in(kRefreshEvery - kLeastRefreshGap), stopping_);
   }
+}
+
+// A use that cannot be recorded is dropped, because the next one says the same.
+void Authenticator::recordUses(const std::vector<ops::ApiToken>& tokens) {
+  std::unique_lock lock(mutex_);
+  const std::map<std::string, WallTime> uses = std::exchange(uses_, {});
+  lock.unlock();
+  for (const ops::ApiToken& token : tokens)
+    if (const auto use = uses.find(token.digest);
+        use != uses.end() && isUseWorthRecording(token, use->second))
+      std::ignore = ops::recordTokenUse(registers_, token.digest, use->second);
 }
 
 std::optional<Principal> Authenticator::find(const std::string& secret) {
@@ -57,6 +72,7 @@ std::optional<Principal> Authenticator::find(const std::string& secret) {
     return Principal{ops::kLoginTokenName, ops::TokenRole::kOperate};
   if (!tokens_ || !tokens_->contains(digest)) return std::nullopt;
   const Principal& principal = tokens_->at(digest);
+  if (principal.limits.expires) uses_[digest] = clock_.wall();
   if (principal.limits.hasExpired(clock_.wall())) return std::nullopt;
   return principal;
 }

@@ -1,6 +1,7 @@
 // Maps bearer tokens to callers: the tokens in the registry, and those of login links.
 #pragma once
 
+#include <functional>
 #include <map>
 #include <mutex>
 #include <optional>
@@ -25,8 +26,10 @@ class Authenticator {
   static constexpr Millis kRefreshEvery{2'000};
   static constexpr Millis kSessionLifetime = std::chrono::hours(12);
 
-  // `registers` and `clock` must outlive this.
-  Authenticator(registry::Registers& registers, const Clock& clock);
+  using OnTokens = std::function<void(const std::vector<ops::ApiToken>&)>;
+
+  // `registers` and `clock` must outlive this. `on_tokens` gets each reading, on another thread.
+  Authenticator(registry::Registers& registers, const Clock& clock, OnTokens on_tokens = {});
   ~Authenticator();
 
   // Never blocks.
@@ -43,15 +46,18 @@ class Authenticator {
 
  private:
   void refreshUntilStopped();
+  void recordUses(const std::vector<ops::ApiToken>& tokens);
 
   registry::Registers& registers_;
   const Clock& clock_;
+  const OnTokens on_tokens_;
   CancelToken stopping_;
   Broadcast requested_;
   Broadcast refreshed_;
 
   std::mutex mutex_;  // guards what follows; secrets are kept as their digests
   Result<std::map<std::string, Principal>> tokens_;
+  std::map<std::string, WallTime> uses_;  // since the last reading, also of expired tokens
   uint64_t reads_begun_ = 0;
   uint64_t reads_ended_ = 0;
   bool last_read_failed_ = false;

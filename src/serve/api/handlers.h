@@ -18,6 +18,7 @@
 #include "serve/core/capacity.h"
 #include "serve/core/cluster_access.h"
 #include "serve/core/cluster_summary.h"
+#include "serve/core/expiries.h"
 
 namespace cctl::serve {
 
@@ -30,7 +31,10 @@ struct ApiState {
   SystemClock clock;
   SummaryCache summaries{cluster.model()};
   CapacityCache capacity;
-  Authenticator authenticator{cluster.registers(), clock};
+  Authenticator authenticator{cluster.registers(), clock,
+                              [&model = cluster.model()](const std::vector<ops::ApiToken>& tokens) {
+                                model.setTokenExpiries(expiriesOfTokens(tokens));
+                              }};
   ChangeFeed feed{cluster.model()};
   ConsulIndex consul_index;
   QuorumOutage quorum_outage{cluster.model(), clock};

@@ -187,6 +187,22 @@ void ClusterModel::setFirstTaskRuns(std::map<ServiceName, ops::TaskRun> runs) {
   write([&] { current_.first_task_runs = std::move(runs); });
 }
 
+void ClusterModel::setTokenExpiries(std::vector<Expiry> expiries) {
+  if (const std::lock_guard lock(mutex_); expiries == current_.token_expiries) return;
+  write([&] { current_.token_expiries = std::move(expiries); });
+}
+
+void ClusterModel::setNewerOnHosts(const ServiceName& name, bool is_newer) {
+  if (const std::lock_guard lock(mutex_); is_newer == current_.newer_on_hosts.contains(name))
+    return;
+  write([&] {
+    if (is_newer)
+      current_.newer_on_hosts.insert(name);
+    else
+      current_.newer_on_hosts.erase(name);
+  });
+}
+
 void ClusterModel::setDifferences(const ServiceName& name, std::vector<LastingDifference> lasting) {
   {
     const auto is_same = [](const auto& a, const auto& b) {

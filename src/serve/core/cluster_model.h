@@ -9,6 +9,7 @@
 #include <memory>
 #include <mutex>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -43,6 +44,7 @@ struct HostFigures {
   uint64_t disk_total = 0;
   std::vector<protocol::DiskUse>
       disks{};  // that one and those of instances; an older shim has none
+  protocol::HostFaults faults{};
 
   uint64_t diskFree() const { return disk_total > disk_used ? disk_total - disk_used : 0; }
   std::vector<protocol::DiskUse> nearlyFullDisks() const;
@@ -119,12 +121,16 @@ struct AlertView {
   bool operator==(const AlertView&) const = default;
 };
 
-// Something that the inventory names, and that stops working at a known time.
+// Something that stops working at a known time.
 struct Expiry {
   std::string what;  // "the certificate of serve.tls"
   WallTime at{};
   Millis notice{0};  // how long before that it is a problem
   ops::NextStep renewal{};
+  // Of a token. It matters only within `notice` of that time, and is critical only if it was used
+  // after its end.
+  std::optional<WallTime> last_used{};
+  bool operator==(const Expiry&) const = default;
 };
 
 // Immutable. An entry that did not change keeps its address from one snapshot to the next.
@@ -133,6 +139,8 @@ struct ClusterSnapshot {
   std::shared_ptr<const Inventory> inventory;
   MasterView master;
   std::vector<Expiry> expiries;  // read with the inventory
+  std::vector<Expiry> token_expiries;
+  std::set<ServiceName> newer_on_hosts;  // their endpoints are, so the registry has lost writes
   std::map<HostName, std::shared_ptr<const HostView>> hosts;
   std::map<ServiceName, std::shared_ptr<const ServiceView>> services;  // the deployed ones
   std::map<ServiceName, ops::TaskRun> first_task_runs;  // of tasks that are not deployed
@@ -196,6 +204,8 @@ class ClusterModel {
   void setDifferences(const ServiceName& name, std::vector<LastingDifference> lasting);
   // Null removes it.
   void setManifest(const ServiceName& name, std::shared_ptr<const Manifest> deployed);
+  void setTokenExpiries(std::vector<Expiry> expiries);
+  void setNewerOnHosts(const ServiceName& name, bool is_newer);
   void setAlerts(std::vector<AlertView> open);
   void setIngress(ops::IngressReport report);
   void updateObstacles(const std::function<void(ops::Obstacles&)>& change);

@@ -78,11 +78,33 @@ std::vector<Expiry> readExpiries(const Inventory& inventory) {
   return expiries;
 }
 
+std::vector<Expiry> expiriesOfTokens(const std::vector<ops::ApiToken>& tokens) {
+  std::vector<Expiry> expiries;
+  for (const ops::ApiToken& token : tokens)
+    if (token.limits.expires && token.last_used)
+      expiries.push_back({"the token " + token.name, *token.limits.expires,
+                          noticeFor(token.created, *token.limits.expires),
+                          renewalStep(fmt::format("give the users of {} a new token", token.name),
+                                      "token revoke " + token.name),
+                          token.last_used});
+  return expiries;
+}
+
+bool isUseWorthRecording(const ops::ApiToken& token, WallTime at) {
+  constexpr int kRecordsPerNotice = 30;
+  constexpr Millis kLeastGap = std::chrono::minutes(1);
+  const std::optional<WallTime>& end = token.limits.expires;
+  if (!end || !token.last_used) return end.has_value();
+  return (at >= *end && *token.last_used < *end) ||
+         at - *token.last_used >
+             std::max(kLeastGap, noticeFor(token.created, *end) / kRecordsPerNotice);
+}
+
 ClusterProblems expiryProblems(const std::vector<Expiry>& expiries, WallTime now) {
   ClusterProblem problem{.kind = ProblemKind::kExpiry, .text = ""};
   for (const Expiry& one : expiries) {
-    if (now < one.at - one.notice) continue;
-    problem.critical |= now >= one.at;
+    if (now < one.at - one.notice || now - one.last_used.value_or(now) > one.notice) continue;
+    problem.critical |= one.last_used.value_or(now) >= one.at;
     problem.text += fmt::format("{}{} {} at {}", problem.text.empty() ? "" : "; ", one.what,
                                 now < one.at ? "expires" : "expired", formatTime(one.at));
     problem.next.push_back(one.renewal);

@@ -1,12 +1,18 @@
-// The certificates and signers that the inventory names, and the problem that they expire.
+// The certificates, signers and tokens that the cluster needs, and the problem that they expire.
 #pragma once
 
+#include "ops/state/api_tokens.h"
 #include "serve/core/problems.h"
 
 namespace cctl::serve {
 
 // Reads local files. It skips those that cannot be read, because their users report that.
 std::vector<Expiry> readExpiries(const Inventory& inventory);
+
+// Of the tokens that have been used. Pure.
+std::vector<Expiry> expiriesOfTokens(const std::vector<ops::ApiToken>& tokens);
+// Whether a use of the token at that time is worth a write to the registry. Pure.
+bool isUseWorthRecording(const ops::ApiToken& token, WallTime at);
 
 // At most one, which names all that are due. It is critical once one has expired. Pure.
 ClusterProblems expiryProblems(const std::vector<Expiry>& expiries, WallTime now);

@@ -1,6 +1,7 @@
 #include "serve/core/observed_cluster.h"
 
 #include "model/config/master_service.h"
+#include "ops/effects/restored_registry.h"
 #include "ops/queries/status_snapshots.h"
 #include "serve/core/expiries.h"
 
@@ -21,6 +22,7 @@ HostView hostViewOf(const Observation& seen, const HostName& name) {
     host.cpus = status.cpus;
     host.figures.memory_total = status.memory_total;
     host.figures.disks = status.disks;
+    host.figures.faults = status.faults;
     host.figures.disk_total = status.disk_total;
     host.figures.disk_used = status.disk_total - std::min(status.disk_total, status.disk_free);
     return host;
@@ -93,11 +95,26 @@ std::set<ServiceName> findDownUnobserved(const Observation& seen) {
 
 }  // namespace
 
+ClusterChecks runClusterChecks(ops::Operation& operation,
+                               const std::map<HostName, Result<ops::HostReport>>& reports) {
+  ClusterChecks checks;
+  if (const auto tokens = ops::readLimitedTokens(operation.registers))
+    checks.token_expiries = expiriesOfTokens(*tokens);
+  std::vector<HostName> hosts;
+  for (const auto& [host, report] : reports)
+    if (report) hosts.push_back(host);
+  if (const auto ahead = ops::findHostsAhead(operation, hosts))
+    for (const auto& [service, revisions] : *ahead) checks.newer_on_hosts.insert(service);
+  return checks;
+}
+
 ClusterProblems problemsOf(const Observation& seen) {
   auto cluster = std::make_shared<ClusterSnapshot>();
   cluster->inventory = {std::shared_ptr<void>(), &seen.inventory};
   cluster->master = masterViewOf(seen);
   cluster->expiries = readExpiries(seen.inventory);
+  cluster->token_expiries = seen.checks.token_expiries;
+  cluster->newer_on_hosts = seen.checks.newer_on_hosts;
   cluster->alerts = std::make_shared<const std::vector<AlertView>>(seen.alerts);
   cluster->ingress = std::make_shared<ops::IngressReport>(seen.wanted.ingress);
   cluster->obstacles = std::make_shared<ops::Obstacles>(seen.wanted.supervision.obstacles);

@@ -17,6 +17,8 @@ enum class ProblemKind {
   kInventory,
   kHost,
   kDisk,
+  kShim,
+  kMachine,
   kRegistry,
   kServiceDown,
   kPrimary,
@@ -40,11 +42,12 @@ enum class ProblemKind {
 };
 
 inline constexpr auto kProblemKindNames = std::to_array<std::string_view>(
-    {"no-quorum",    "no-leader", "locked-out", "undelivered", "brake",      "failover-paused",
-     "failover",     "inventory", "host",       "disk",        "registry",   "service-down",
-     "primary",      "instance",  "data",       "crashing",    "crowded",    "blocked",
-     "registration", "backup",    "backup-gap", "missed-run",  "rollout",    "canary",
-     "certificate",  "expiry",    "route",      "errors",      "difference", "alert"});
+    {"no-quorum",  "no-leader",    "locked-out",   "undelivered", "brake",      "failover-paused",
+     "failover",   "inventory",    "host",         "disk",        "shim",       "machine",
+     "registry",   "service-down", "primary",      "instance",    "data",       "crashing",
+     "crowded",    "blocked",      "registration", "backup",      "backup-gap", "missed-run",
+     "rollout",    "canary",       "certificate",  "expiry",      "route",      "errors",
+     "difference", "alert"});
 static_assert(kProblemKindNames.size() == static_cast<size_t>(ProblemKind::kAlert) + 1);
 
 }  // namespace cctl::serve

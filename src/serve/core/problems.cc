@@ -156,11 +156,47 @@ void addDiskProblem(const HostView& host, const NextStep& examine, ClusterProble
   if (!problem.text.empty()) problems.push_back(std::move(problem));
 }
 
+void addFaultProblems(const HostView& host, const NextStep& examine, ClusterProblems& problems) {
+  const protocol::HostFaults& faults = host.figures.faults;
+  std::vector<std::string> texts = faults.outages;
+  appendTo(texts, faults.stale_views);
+  if (!texts.empty())
+    problems.push_back({.kind = ProblemKind::kShim,
+                        .critical = !faults.outages.empty(),
+                        .text = fmt::format("{}", fmt::join(texts, "; ")),
+                        .host = host.name.str(),
+                        .next = {examine}});
+  if (!faults.is_new_machine) return;
+  NextStep confirm = ops::commandStep("Confirm this machine", "bootstrap " + host.name.str());
+  confirm.do_first = "make sure that no other machine runs a copy of its disk";
+  problems.push_back({.kind = ProblemKind::kMachine,
+                      .text = "has a new machine ID, as after a restore or a clone of its disk",
+                      .host = host.name.str(),
+                      .next = {confirm},
+                      .alert = std::nullopt});
+}
+
+void addRestoredRegistry(const ClusterSnapshot& cluster, ClusterProblems& problems) {
+  if (cluster.newer_on_hosts.empty()) return;
+  NextStep recover = ops::commandStep("Recover the registry", "registry recover");
+  recover.loss = "the changes since its snapshot, except for the versions that the hosts run";
+  problems.push_back(
+      {.kind = ProblemKind::kRegistry,
+       .critical = true,
+       .text = fmt::format("the registry is older than the hosts, as after the restore of a "
+                           "snapshot, so changes are refused; it has lost changes of {}",
+                           fmt::join(cluster.newer_on_hosts, ", ")),
+       .next = {recover}});
+}
+
 void addHostProblems(const ClusterSummary& summary, const HostView& host,
                      ClusterProblems& problems) {
   if (host.state == HostState::kConnecting) return;
   const NextStep examine = stepOf(Remedy::kExamineHost, host.name.str());
-  if (host.state == HostState::kUp) return addDiskProblem(host, examine, problems);
+  if (host.state == HostState::kUp) {
+    addDiskProblem(host, examine, problems);
+    return addFaultProblems(host, examine, problems);
+  }
   ClusterProblem problem = problemOfOutage(host);
   if (host.since != WallTime{}) problem.since = host.since;
   problem.next = {examine};
@@ -287,6 +323,7 @@ ClusterProblems currentProblems(const ClusterSummary& summary) {
   const ClusterSnapshot& cluster = *summary.snapshot;
   ClusterProblems problems;
   addMasterProblems(cluster, problems);
+  addRestoredRegistry(cluster, problems);
   for (const auto& [name, host] : cluster.hosts) addHostProblems(summary, *host, problems);
   addMemberProblems(cluster, problems);
   for (const auto& [name, service] : summary.services)
@@ -295,7 +332,9 @@ ClusterProblems currentProblems(const ClusterSummary& summary) {
     problems.push_back({one.kind == "route" ? ProblemKind::kRoute : ProblemKind::kCertificate,
                         one.critical, one.text, one.host, one.service, std::nullopt, one.since,
                         one.next});
-  appendTo(problems, expiryProblems(cluster.expiries, summary.now));
+  std::vector<Expiry> expiries = cluster.expiries;
+  appendTo(expiries, cluster.token_expiries);
+  appendTo(problems, expiryProblems(expiries, summary.now));
   addOpenAlerts(cluster, problems);
   std::stable_partition(problems.begin(), problems.end(),
                         [](const ClusterProblem& problem) { return problem.critical; });

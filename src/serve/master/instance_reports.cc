@@ -44,7 +44,8 @@ std::set<ServiceName> applyItem(const protocol::WatchItem& item, HostView& host)
   host.instances.insert(host.instances.end(), item.instances.begin(), item.instances.end());
   if (const auto& sample = item.sample)
     host.figures = {sample->cpu,       sample->memory_used, sample->memory_total,
-                    sample->disk_used, sample->disk_total,  sample->disks};
+                    sample->disk_used, sample->disk_total,  sample->disks,
+                    sample->faults};
   host.journal_seq = item.journal_seq;
   return touched;
 }

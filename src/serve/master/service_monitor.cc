@@ -34,6 +34,8 @@ void ServiceMonitor::visit(const ServiceName& service) {
 }
 
 Result<std::optional<Millis>> ServiceMonitor::readAndCommit(const ServiceName& name) {
+  // Before the registry, so that a concurrent change cannot put a host ahead.
+  const uint64_t on_hosts = context_.pusher.highestOnHosts(name);
   ServiceView service;
   CCTL_TRY(service.desired, ops::readDesired(context_.registers, name));
   const std::shared_ptr<const ServiceView> known = context_.model.service(name);
@@ -41,6 +43,9 @@ Result<std::optional<Millis>> ServiceMonitor::readAndCommit(const ServiceName& n
                                   ? ops::rereadEndpoints(context_.registers, name, known->endpoints)
                                   : ops::readEndpoints(context_.registers, name));
   record(name, service);
+  // Hosts keep the endpoints of a service that a new or a recovered registry does not have.
+  context_.model.setNewerOnHosts(
+      name, service.endpoints.revision > 0 && on_hosts > service.endpoints.revision);
   std::optional<Millis> again;
   if (!service.desired.rolling_to.empty()) again = kFollowUp;
   CCTL_TRY(const Repairs::Again recheck, repairs_.publishHealth(name, service));

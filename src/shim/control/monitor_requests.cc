@@ -126,7 +126,8 @@ class MonitorRequests::Stream final : public Request, public std::enable_shared_
   }
   void onSample(const protocol::HostSample& sample) {
     sample_ = sample;
-    sample_->disks = host_.storage.disks();
+    sample_->disks = host_.storage.disks(StorageWatch::RootTest::kInWorker);
+    sample_->faults = host_.faults();
     onStateChange();
   }
   bool pass(const protocol::LeaderQuestion& question) {

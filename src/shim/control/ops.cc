@@ -21,6 +21,7 @@
 #include "shim/control/container_requests.h"
 #include "shim/control/data_requests.h"
 #include "shim/control/doctor.h"
+#include "shim/control/host_faults.h"
 #include "shim/control/instance_requests.h"
 #include "shim/control/link_requests.h"
 #include "shim/control/old_clients.h"
@@ -35,6 +36,7 @@
 #include "shim/install/host_address.h"
 #include "shim/install/identity.h"
 #include "shim/install/install.h"
+#include "shim/install/machine.h"
 #include "shim/install/user_unit.h"
 #include "shim/os/addresses.h"
 #include "shim/os/connections.h"
@@ -85,6 +87,7 @@ Ops::Ops(Host& host, Supervisor& supervisor, Acceptor& acceptor, Names& names, S
     return parseShownEndpoints(std::string(names.registeredList(service)));
   };
   host.endpoints_for_turns = std::bind_front(&MonitorRequests::endpointsForTurns, &monitor_);
+  host.faults = [this] { return findHostFaults(host_, links_, views_); };
   host.state.onTouch([this] { onStateChange(); });
   add(&Ops::hello);
   add(&Ops::status);
@@ -156,6 +159,7 @@ Kept Ops::hello(const HelloRequest& request, const Responder& responder) {
   reply.logout_risk = logoutRisk(findUserUnit(host_.identity.cluster), host_.identity.host);
   reply.chose_ipv4 = hasChosenIpv4(host_.root);
   reply.features = featuresForClient(request.client, reply.chose_ipv4);
+  reply.is_new_machine = isNewMachine(host_.root);
   reply.watched = monitor_.isWatched();
   reply.pid = ::getpid();
   reply.uid = ::geteuid();
@@ -206,7 +210,10 @@ void Ops::sendStatus(const StatusRequest& request, const Responder& responder) {
   reply.memory_available = figures.memory_available;
   reply.disk_total = figures.disk_total;
   reply.disk_free = figures.disk_free;
-  if (request.service.empty()) reply.disks = host_.storage.disks();
+  if (request.service.empty()) {
+    reply.disks = host_.storage.disks();
+    reply.faults = host_.faults();
+  }
   reply.net_received = figures.net_received;
   reply.net_sent = figures.net_sent;
   reply.shim_version = kVersion;

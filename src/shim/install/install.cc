@@ -60,6 +60,8 @@ Result<void> checkBelongs(const InstallRequest& request) {
         "{} on this host belongs to cluster \"{}\", not \"{}\"; to share the host, add your "
         "application to that cluster's inventory: clusterctl -i INVENTORY init --domain NAME",
         request.root, there->cluster, request.cluster);
+  if (isKnownClone(request.root) && (there->host != request.host || !request.confirms_machine))
+    return fail(Code::kRefused, "{}", whyCloneIsHeld(request.root));
   if (there->host != request.host)
     return fail(
         Code::kRefused,
@@ -184,9 +186,18 @@ void killShim(const std::string& root) {
   signalShim(root, shim.anchor, SIGKILL);
 }
 
+// The shim of a clone takes no orders, and has no services.
+Result<void> endHeldClone(const std::string& root) {
+  const int held = runningShim(root);
+  killShim(root);
+  if (held == 0 || await([&] { return runningShim(root) != held; }, kHandOverTime)) return {};
+  return fail(Code::kTimeout, "the shim of {} (pid {}) does not end", root, held);
+}
+
 // `longest`: for the services to end.
 Result<void> takeDown(const std::string& root, bool stop_services, const Caller& caller,
                       Millis longest = kLongestStop) {
+  if (isKnownClone(root)) return endHeldClone(root);
   const protocol::ShutdownRequest order{stop_services, false, caller};
   int ordered = 0;  // the supervisor that took the order; killed meanwhile, the next one gets it
   const auto goes = [&] {
@@ -375,6 +386,9 @@ Result<InstallOutcome> install(const InstallRequest& request) {
   ::umask(022);
   CCTL_TRY(const BootstrapLock lock, lockBootstrap(request.root));
   CCTL_CHECK(checkBelongs(request));
+  const bool was_clone = isKnownClone(request.root);
+  CCTL_CHECK(recordMachine(request.root, request.arrival, request.confirms_machine));
+  if (was_clone) CCTL_CHECK(endHeldClone(request.root));
   // What `current` names, or what runs although that link is gone.
   const Build installed = std::max(
       currentBuild(request.root), buildOf(request.root, runningShimFacts(request.root), kLockLeft));
@@ -494,6 +508,8 @@ std::string infoLine(const std::string& root) {
   json["commit_time"] = build.commit_time;
   json["executable_commit_time"] = thisBuild().commit_time;
   if (!shim.deaf.empty()) json["problem"] = shim.deaf;
+  if (isNewMachine(root)) json["new_machine"] = true;
+  if (mayBeCopy(root)) json["may_be_copy"] = true;
   if (shim.pid != 0)
     if (const std::string broken = brokenLink(root, shim.digest); !broken.empty())
       json["link_problem"] = broken;

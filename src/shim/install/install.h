@@ -6,6 +6,7 @@
 
 #include "base/build.h"
 #include "base/result.h"
+#include "shim/install/machine.h"
 
 namespace cctl::shim {
 
@@ -16,6 +17,8 @@ struct InstallRequest {
   std::string advertise;         // may be empty
   std::set<unsigned> operators;  // uids
   bool boot_hook = true;
+  SshArrival arrival{};
+  bool confirms_machine = false;  // the operator has run `bootstrap` itself
 };
 
 struct InstallOutcome {
@@ -23,7 +26,7 @@ struct InstallOutcome {
   std::string digest;
   enum class Action { kStarted, kUpgraded, kUnchanged } action = Action::kUnchanged;
   bool boot_hook = false;
-  std::string reason;  // why there is no boot hook, or why a newer shim was left alone
+  std::string reason;             // why there is no boot hook, or why a newer shim was left alone
   std::string boot_hook_problem;  // why a requested boot hook could not be installed
 };
 

@@ -11,6 +11,7 @@
 #include <cerrno>
 #include <charconv>
 #include <climits>
+#include <cstdlib>
 #include <optional>
 
 #include "base/file.h"
@@ -69,24 +70,28 @@ RunningShim publicFacts(const std::string& root) {
   return runs ? shim : RunningShim{};
 }
 
+// `link` is a descriptor in /proc.
+std::optional<Fd> openIfRemovedLock(const std::string& root, const std::string& link) {
+  std::string target(PATH_MAX, '\0');
+  target.resize(static_cast<size_t>(
+      std::max<ssize_t>(::readlink(link.c_str(), target.data(), target.size()), 0)));
+  std::array<char, PATH_MAX> real_root{};
+  if (::realpath(root.c_str(), real_root.data()) == nullptr) return std::nullopt;
+  if (target != paths::shimLock(real_root.data()) + " (deleted)") return std::nullopt;
+  auto lock = openFile(link, O_RDWR);
+  if (!lock || ::flock(lock->get(), LOCK_SH | LOCK_NB) == 0) return std::nullopt;
+  return std::move(*lock);
+}
+
 // The lock of a shim that still runs, although somebody has removed the lock's file.
 std::optional<Fd> findRemovedLock(const std::string& root) {
-  const auto info = openFile(paths::shimInfo(root), O_RDONLY);
-  if (!info || exists(paths::shimLock(root))) return std::nullopt;
-  const RunningShim shim = factsIn(*info);
-  for (const int pid : {shim.anchor, shim.pid}) {
-    if (!commandLineOf(pid).starts_with("clusterctl-shim")) continue;
+  if (exists(paths::shimLock(root))) return std::nullopt;
+  const std::string option = fmt::format("--root{0}{1}{0}", '\0', root);
+  for (const int pid : allPids()) {
+    if (commandLineOf(pid).find(option) == std::string::npos) continue;
     const std::string directory = fmt::format("/proc/{}/fd", pid);
-    for (const std::string& number : listDir(directory).value_or(std::vector<std::string>())) {
-      const std::string link = paths::join(directory, number);
-      std::string target(PATH_MAX, '\0');
-      target.resize(static_cast<size_t>(
-          std::max<ssize_t>(::readlink(link.c_str(), target.data(), target.size()), 0)));
-      if (!target.ends_with(paths::shimLock("") + " (deleted)")) continue;
-      auto lock = openFile(link, O_RDWR);
-      if (lock && factsIn(*lock).pid == shim.pid && ::lseek(lock->get(), 0, SEEK_SET) == 0)
-        return std::move(*lock);
-    }
+    for (const std::string& number : listDir(directory).value_or(std::vector<std::string>()))
+      if (auto lock = openIfRemovedLock(root, paths::join(directory, number))) return lock;
   }
   return std::nullopt;
 }

@@ -109,7 +109,7 @@ void StorageWatch::onEntries() {
     if (instance.worker || hasEmptyPlace(instance.record)) schedule(ref);
 }
 
-std::vector<DiskUse> StorageWatch::disks() {
+std::vector<DiskUse> StorageWatch::disks(RootTest test) {
   const MountTable table = readMountTable();
   std::set<std::string> points;
   for (const MountEntry& mount : mountsBelow(table, withoutLinks(paths::servicesDir(root_))))
@@ -118,7 +118,9 @@ std::vector<DiskUse> StorageWatch::disks() {
     for (const StoragePlace& place : instance.record.places)
       if (place.in_use) points.insert(place.mount_point);
   std::vector<DiskUse> disks{diskUseOf("", figuresOf(root_), /*takes_writes=*/true)};
-  disks.front().unwritable = whyUnwritable(paths::shimDir(root_));
+  const std::string own_dir = paths::shimDir(root_);
+  disks.front().unwritable =
+      test == RootTest::kNow ? whyUnwritable(own_dir) : testWrite("", own_dir);
   std::set<std::string> devices;
   if (const MountEntry* own = findMount(table, mountIdOf(root_))) devices.insert(own->device);
   for (const MountEntry& mount : table) {

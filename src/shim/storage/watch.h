@@ -24,10 +24,12 @@ class StorageWatch {
   void forget(const protocol::InstanceRef& ref) { instances_.erase(ref); }
 
   std::string missingDisk(const protocol::InstanceRef& ref) const;
+  // A periodic caller tests in a worker, so that a frozen file system does not block an idle shim.
+  enum class RootTest { kNow, kInWorker };
   // The file system of ROOT, and then the others that instances use. The figures of one that may
   // hang come from a worker, and so are those of the previous call. The same holds for the
   // test write to another disk than that of ROOT.
-  std::vector<protocol::DiskUse> disks();
+  std::vector<protocol::DiskUse> disks(RootTest test = RootTest::kNow);
 
  private:
   struct Instance {

@@ -1,7 +1,6 @@
 #include "shim/storage/write_test.h"
 
 #include <fcntl.h>
-#include <sys/statvfs.h>
 #include <unistd.h>
 
 #include <cerrno>
@@ -11,18 +10,24 @@
 
 namespace cctl::shim {
 
-std::string whyUnwritable(const std::string& dir) {
+namespace {
+
+// The errno, or 0.
+int tryWrite(const std::string& dir) {
   const Fd file(::open(dir.c_str(), O_TMPFILE | O_WRONLY | O_CLOEXEC, 0600));
-  if (file && ::write(file.get(), "x", 1) == 1) return "";
-  const int error = errno;
+  return file && ::write(file.get(), "x", 1) == 1 ? 0 : errno;
+}
+
+}  // namespace
+
+std::string whyUnwritable(const std::string& dir) {
+  const int error = tryWrite(dir);
   const bool is_of_disk =
       error == EROFS || error == EIO || error == ENOSPC || error == EDQUOT || error == EUCLEAN;
   return is_of_disk ? std::strerror(error) : "";
 }
 
-bool isOnReadOnlyDisk(const std::string& path) {
-  struct statvfs figures {};
-  return ::statvfs(path.c_str(), &figures) == 0 && (figures.f_flag & ST_RDONLY) != 0;
-}
+// After an error, ext4 refuses writes without a change of the mount's flags.
+bool isOnReadOnlyDisk(const std::string& dir) { return tryWrite(dir) == EROFS; }
 
 }  // namespace cctl::shim

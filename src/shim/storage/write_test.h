@@ -8,6 +8,6 @@ namespace cctl::shim {
 // Writes a byte to a file without a name in `dir`. Returns the error if it is one of the disk, such
 // as "Read-only file system", and otherwise nothing. It blocks as long as the file system does.
 std::string whyUnwritable(const std::string& dir);
-bool isOnReadOnlyDisk(const std::string& path);
+bool isOnReadOnlyDisk(const std::string& dir);
 
 }  // namespace cctl::shim

@@ -51,6 +51,24 @@ class LauncherTest(LifecycleTest):
         return started
 
 
+class OtherProcessGroups(LifecycleTest):
+    # `timeout` makes a process group of its own.
+    LEAVES_ONE = "timeout 1000 sh -c 'echo $$ >>left; exec sleep 1000' & until [ -s left ]; do sleep 0.1; done"
+
+    def await_its_end(self):
+        pid = int(self.wait_for_lines("left", 1)[0])
+        wait_until(lambda: not alive(pid), what="the end of the process in another group")
+
+    def test_a_check_that_ends_leaves_no_process(self):
+        self.run_script(IDLE, ready={"kind": "exec", **command(self.LEAVES_ONE)})
+        self.await_its_end()
+
+    def test_a_reload_that_times_out_leaves_no_process(self):
+        self.run_script(IDLE, reload=command(self.LEAVES_ONE + "; wait", timeout=3000))
+        self.error_of(self.order, "signal", signal=1, reload=True)
+        self.await_its_end()
+
+
 class Contract(LauncherTest):
     def check(self, **settings):
         started = self.launch_for_every_purpose(**settings)

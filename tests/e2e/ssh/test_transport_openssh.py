@@ -51,6 +51,11 @@ class Auto(Case):
         self.ok("connect", port=sshd.port, accept_new=1)
         self.assertEqual(self.known.read_text(), trusted)
 
+    def test_host_certificate_takes_no_connection_without_a_login(self):
+        sshd = self.certified_sshd()
+        self.needs_openssh(port=sshd.port)
+        self.assertNotRegex(sshd.log.read_text(), r"(closed|reset|Disconnected).*\[preauth\]")
+
     def test_host_certificate_overrides_an_outdated_plain_key(self):
         sshd = self.certified_sshd()
         self.known.write_text(self.sshd.known_line(name=f"[127.0.0.1]:{sshd.port}") + self.known.read_text())

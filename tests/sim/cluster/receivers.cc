@@ -68,6 +68,24 @@ void Receivers::fail(const std::string& name, const std::string& how, Millis spa
 
 std::string Receivers::leaderRecord() const { return cluster_.world.read("leader").value.text; }
 
+// The person on call acknowledges every key, so only a trigger under a key that is not open
+// notifies. A new leader may repeat what the last one has not stored.
+void Receivers::notifyPerson(Receiver& pager, const std::string& key, const Json& trigger,
+                             bool is_answered) {
+  const std::string text = dumpJson(trigger);
+  Notification& last = pager.notifications[key];
+  if (pager.open[key] == WallTime::max()) {
+    if (last.severity != "critical" && text.find("has become critical") != std::string::npos)
+      cluster_.reportOnce("pagerduty", "this rise in severity notifies nobody: " + text);
+    return;
+  }
+  const Notification now{trigger.at("payload").at("severity"), is_answered ? leaderRecord() : ""};
+  if (is_answered && last.leader == now.leader && !key.starts_with("quorum-lost") &&
+      !cluster_.registry_was_restored)
+    cluster_.reportOnce("pagerduty", "this alert notifies a second time: " + text);
+  last = now;
+}
+
 void Receivers::accept(const std::string& name, const Json& message, bool is_answered) {
   Receiver& receiver = receivers_[name];
   const auto set = [&](const std::string& id, bool is_open) {
@@ -77,12 +95,7 @@ void Receivers::accept(const std::string& name, const Json& message, bool is_ans
     const std::string key = message.at("dedup_key");
     const std::string id = key.substr(key.find('/') + 1);
     const bool is_trigger = message.at("event_action") == "trigger";
-    // The person on call has acknowledged each open key, so only a new one notifies.
-    if (is_trigger && receiver.open[id] != WallTime::max())
-      receiver.notified_as[id] = message.at("payload").at("severity");
-    else if (is_trigger && receiver.notified_as[id] != "critical" &&
-             dumpJson(message).find("has become critical") != std::string::npos)
-      cluster_.reportOnce(name, "this rise in severity notifies nobody: " + dumpJson(message));
+    if (is_trigger) notifyPerson(receiver, id, message, is_answered);
     return set(id, is_trigger);
   }
   if (name == "alertmanager") {

@@ -35,15 +35,20 @@ class Receivers {
   Violations checkAgreement();
 
  private:
+  struct Notification {
+    std::string severity;
+    std::string leader;  // that has got the answer; empty: none
+  };
   struct Receiver {
     std::string failure;
     Millis fails_until{0};
     Millis wants_pause_until{0};
     std::string paused_leader;
-    std::map<std::string, WallTime> open;            // until when, by ID and perhaps severity
-    std::map<std::string, std::string> last_read;    // of a chat, by ID
-    std::map<std::string, std::string> notified_as;  // of PagerDuty: the severity, by key
+    std::map<std::string, WallTime> open;               // until when, by ID and perhaps severity
+    std::map<std::string, std::string> last_read;       // of a chat, by ID
+    std::map<std::string, Notification> notifications;  // of PagerDuty: the last, by key
   };
+  void notifyPerson(Receiver& pager, const std::string& key, const Json& trigger, bool is_answered);
   void accept(const std::string& name, const Json& message, bool is_answered);
   Violations findDisagreement() const;
   std::string leaderRecord() const;

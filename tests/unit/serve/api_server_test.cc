@@ -12,6 +12,7 @@
 #include "serve/api/rate_limiter.h"
 #include "serve/api/routes.h"
 #include "serve/consul/consul_query.h"
+#include "serve/core/expiries.h"
 #include "unit/serve/fake_cluster.h"
 
 namespace cctl::serve {
@@ -338,10 +339,32 @@ TEST_CASE("a token with limits is not where 0.2.0 reads, and expires") {
   CHECK(registers.read("tokens").value().value.isNull());
   Authenticator authenticator(registers, clock);
   CHECK(becomesTrue([&] { return authenticator.find(secret).has_value(); }));
+  CHECK(
+      becomesTrue([&] { return ops::readApiTokens(registers).value()[0].last_used.has_value(); }));
   clock.advance(Millis(1'000));
   CHECK(!authenticator.find(secret));
   CHECK(ops::revokeApiToken(registers, "ci", false));
   CHECK(ops::readApiTokens(registers).value().size() == 1);
+}
+
+TEST_CASE("tokens: the expiry of one is a problem only while it is in use") {
+  using std::chrono::days;
+  const WallTime created(days(1'000));
+  ops::ApiToken token{"ci", ops::TokenRole::kRead, "a", created, "", {created + days(365)}};
+  const auto problems_on = [&](int day) {
+    return expiryProblems(expiriesOfTokens({token}), created + days(day));
+  };
+  CHECK(problems_on(360).empty());
+  token.last_used = created + days(320);
+  CHECK(problems_on(330).empty());
+  CHECK_FALSE(problems_on(340).at(0).critical);
+  CHECK(problems_on(360).empty());
+  token.last_used = created + days(364);
+  CHECK_FALSE(isUseWorthRecording(token, created + days(364) + std::chrono::hours(1)));
+  CHECK_FALSE(problems_on(366).at(0).critical);
+  CHECK(isUseWorthRecording(token, created + days(365)));
+  token.last_used = created + days(365);
+  CHECK(problems_on(366).at(0).critical);
 }
 
 TEST_CASE_FIXTURE(RunningApi,

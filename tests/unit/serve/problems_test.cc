@@ -43,6 +43,18 @@ TEST_CASE_FIXTURE(ThreeInstances, "a disk that cannot be written is a critical p
   CHECK(first().text == "the disk cannot be written: Read-only file system");
 }
 
+TEST_CASE_FIXTURE(ThreeInstances, "the faults that a shim reports are problems of its host") {
+  const auto report = [&](const protocol::HostFaults& faults) {
+    cluster.model().updateHost(HostName("host2"),
+                               [&](HostView& host) { host.figures.faults = faults; });
+    return problems();
+  };
+  CHECK(report({.outages = {"link db.main: its port is taken"}}) == "!shim/host2// ");
+  CHECK(report({.stale_views = {"nginx.conf cannot be written"}}) == "shim/host2// ");
+  CHECK(report({.is_new_machine = true}) == "machine/host2// ");
+  CHECK_FALSE(first().alert);
+}
+
 TEST_CASE_FIXTURE(ThreeInstances, "a registration that an agent has refused is a problem") {
   Inventory inventory = *cluster.model().inventory();
   inventory.services[ServiceName(kConsulService)].service = ServiceName(kConsulService);
