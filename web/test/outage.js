@@ -179,6 +179,21 @@ const STEPS = {
     assert.deepEqual(versionsOf(await agreeWithStatus()), ["2"]);
   },
 
+  async "try the actions that cannot end an outage"() {
+    const actions = [
+      ["services/api", "Restart"], ["services/api", "Scale", chooseCount(4)], ["services/api/0", "Migrate"],
+      ["hosts/host3", "Drain"], ["hosts/host3", "Undrain"], ["services/api", "Stop"], ["services/api", "Start"],
+    ];
+    for (const [path, name, prepare] of actions) {
+      await openDialog(path, name);
+      await prepare?.();
+      const outcome = await followAdviceAndConfirm();
+      const startsNothing = name === "Stop" || name === "Undrain";
+      assert.equal(outcome.startsWith("Done"), startsNothing, `${name}: ${outcome}`);
+      assert.deepEqual(await agreeWithStatus(), []);
+    }
+  },
+
   async "say that a log lacks a host"() {
     await page.goto(`${url}/#/services/api/logs`);
     await appears(/host3: .*trying again/, card("Logs"));

@@ -228,6 +228,31 @@ class InstalledLeaderPageTest(OutagePageTest):
                     "lose the leader during a deploy that hangs")
 
 
+class RoutePageTest(OutagePageTest):
+    def test_visitors_get_every_answer_during_the_actions(self):
+        c, site = self.c, "api.example.com"
+        cert, key = self_signed(c.directory, f"DNS:{site}")
+        c.append("cluster.yaml", "ingress: {hosts: [host1]}\n")
+        c.manifest("api", json.dumps({
+            "service": "api", "place": {"group": "pool", "count": 3}, "run": ["bin/echo"], "ports": {"http": "auto"},
+            "health": {"ready": {"http": "http:/"}, "start_timeout": "2m"}, "upgrade": {"observe": "0s"},
+            "secrets": {"cert": {"file": str(cert)}, "key": {"file": str(key)}},
+            "route": {"host": site, "tls": {"cert": "{{secret.cert}}", "key": "{{secret.key}}"}}}))
+        c.release("api", "4", {"bin/echo": ECHO})
+        c.run("apply", "--yes", "--set", "api=4")
+        with load([c.bed.addr(1)], site):
+            self.follow("restart", "drain an instance", "scale", "migrate", "drain host3")
+
+
+class AllCrashPageTest(OutagePageTest):
+    def test_every_action_agrees_with_status_while_nothing_serves(self):
+        for host in 1, 2, 3:
+            self.c.bed.exec(host, "touch", "/etc/broken-1")
+        self.c.run("signal", "KILL", "api/0", "api/1", "api/2")
+        wait_for(lambda: self.master.get("services/api")["serving"] == 0, what="the outage")
+        self.follow("try the actions that cannot end an outage", "deploy")
+
+
 class NothingServesPageTest(OutagePageTest):
     def test_a_rollback_ends_the_outage_although_a_host_is_down(self):
         self.c.run("deploy", "api", "2")
