@@ -22,6 +22,14 @@ bool hasDataAt(const Placed& where, const std::vector<ObservedInstance>& observe
   });
 }
 
+std::string describeUnwritableSource(const Move& move, const std::string& error) {
+  NextStep last = commandStep("Bring the data to its new host", "data import " + move.id.text());
+  last.do_first = fmt::format(
+      "switch {} off, move the instance with --skip-unreachable and --without-data", move.from);
+  return withRemedies("its disk cannot store the mark that keeps two copies from running: " + error,
+                      {commandStep("Save its data", "data export " + move.id.text()), last});
+}
+
 }  // namespace
 
 std::vector<Move> movesBetween(const Placement& before, const Placement& after) {
@@ -74,12 +82,7 @@ Result<void> checkCopies(const std::vector<PlannedCopy>& copies, bool accepts_li
                         one.to, why));
     };
     if (!source.unreadable.empty()) refuse("in its data directory, " + source.unreadable);
-    if (!source.unwritable.empty())
-      refuse(fmt::format(
-          "its disk cannot store the mark that keeps two copies from running: {1}; save its data "
-          "with 'clusterctl data export {0}', switch {2} off, move the instance with "
-          "--skip-unreachable and --without-data, and run 'clusterctl data import {0}'",
-          move.id, source.unwritable, move.from));
+    if (!source.unwritable.empty()) refuse(describeUnwritableSource(move, source.unwritable));
     if (!target.irreplaceable.empty()) refuse(target.irreplaceable);
     if (!source.outside_links.empty() && !accepts_links)
       refuse(fmt::format(

@@ -3,6 +3,8 @@
 #include <algorithm>
 
 #include "base/digest.h"
+#include "ops/state/open_change.h"
+#include "ops/state/operator_state.h"
 #include "ops/state/records.h"
 #include "serve/alerts/alert.h"
 
@@ -10,11 +12,12 @@ namespace cctl::serve {
 namespace {
 
 std::string decisionsText(const ServiceName& service, const ops::Desired& desired) {
-  std::string text = fmt::format("{} {} {} {} {} {}", service, desired.version, desired.spec_digest,
-                                 desired.rolling_to, desired.rolling_back_to,
-                                 desired.changes.last ? desired.changes.last->id : "");
+  const ops::OpenChange open = ops::openChangeOf(desired);
+  std::string text =
+      fmt::format("{} {} {} {} {} {}", service, desired.version, desired.spec_digest, open.version,
+                  open.spec, desired.changes.last ? desired.changes.last->id : "");
   for (const auto& [index, host] : desired.placement)
-    text += fmt::format(" {}@{}{}", index, host, desired.held.contains(index) ? "!" : "");
+    text += fmt::format(" {}@{}{}", index, host, ops::isStopped(desired, index) ? "!" : "");
   return text + "\n";
 }
 
