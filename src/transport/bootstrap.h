@@ -50,7 +50,6 @@ struct BootstrapRequest {
   Become become = Become::kNone;
   bool force = false;             // run the install command although this very shim runs already
   bool confirms_machine = false;  // accept a clone, or another machine ID, as this host
-  bool force = false;             // run the install command although this very shim runs already
   bool sudo_if_needed = false;    // see HostProbe::needs_root
 };
 
