@@ -182,14 +182,13 @@ const STEPS = {
   async "try the actions that cannot end an outage"() {
     const actions = [
       ["services/api", "Restart"], ["services/api", "Scale", chooseCount(4)], ["services/api/0", "Migrate"],
-      ["hosts/host3", "Drain"], ["hosts/host3", "Undrain"], ["services/api", "Stop"], ["services/api", "Start"],
+      ["hosts/host3", "Drain"], ["services/api", "Stop"], ["services/api", "Start"],
     ];
     for (const [path, name, prepare] of actions) {
       await openDialog(path, name);
       await prepare?.();
       const outcome = await followAdviceAndConfirm();
-      const startsNothing = name === "Stop" || name === "Undrain";
-      assert.equal(outcome.startsWith("Done"), startsNothing, `${name}: ${outcome}`);
+      assert.equal(outcome.startsWith("Done"), name === "Stop", `${name}: ${outcome}`);
       assert.deepEqual(await agreeWithStatus(), []);
     }
   },

@@ -9,7 +9,13 @@ from pathlib import Path
 from harness import Cluster, namespaces_permitted, wait_for
 from serve_harness import Master
 
-SLEEPER = "service: {name}\nrelease: none\nplace: {{hosts: [host1]}}\nrun: [sleep, '86400']\nupgrade: {{observe: 0s}}\n"
+SLEEPER = """
+service: sleeper
+release: none
+place: {hosts: [host1]}
+run: [sleep, '86400']
+upgrade: {observe: 0s}
+"""
 
 
 def copy(source, target):
@@ -33,15 +39,13 @@ class MachineCase(unittest.TestCase):
 class CloneTest(MachineCase):
     def setUp(self):
         super().setUp()
-        self.c.manifest("sleeper", SLEEPER.format(name="sleeper") + "user: nobody\n")
-        self.c.run("bootstrap", "host1")
-        self.c.run("deploy", "sleeper", "--skip-unreachable", check=(0, 4))
+        self.c.manifest("sleeper", SLEEPER)
+        self.c.run("deploy", "sleeper")
 
     def shim(self, host, *words):
         return self.c.bed.exec(host, "/opt/clusterctl/shim/current", *words, "--root", "/opt/clusterctl", check=False)
 
     def clone_host1(self):
-        """Returns what the clone's shim says when the boot hook starts it."""
         c = self.c
         c.bed.shutdown(1)
         c.bed.kill(2)
@@ -49,13 +53,17 @@ class CloneTest(MachineCase):
         c.bed.boot(1)
         c.await_host(1)
         c.bed.boot(2)
-        return self.shim(2, "start")
+        self.await_held()
+
+    def await_held(self):
+        self.shim(2, "start")  # as the boot hook does
+        wait_for(lambda: "is a clone of host1" in self.shim(2, "info").stdout, what="the held shim")
 
     def test_a_clone_starts_nothing_and_clearing_it_spares_the_original(self):
         c = self.c
-        self.assertIn("is a clone of host1", self.clone_host1().stderr)
+        self.clone_host1()
         self.assertEqual(self.sleepers(2), [])
-        self.assertIn("is a clone of host1", c.run("bootstrap", "host2", check=(2, 4, 77)).stderr)
+        self.assertIn("is a clone of host1", c.run("bootstrap", "host2", check=4).stdout)
         wait_for(lambda: [one["state"] for one in c.endpoints("sleeper")] == ["ready"], what="the original")
         before = self.sleepers(1), c.endpoints("sleeper")
         c.run("unbootstrap", "host2", "--purge", "--yes")
@@ -69,7 +77,7 @@ class CloneTest(MachineCase):
         c.bed.kill(1)
         c.bed.kill(2)
         c.bed.boot(2)
-        self.assertIn("is a clone of host1", self.shim(2, "start").stderr)
+        self.await_held()
         inventory = Path(c.inventory, "cluster.yaml")
         lines = [line for line in inventory.read_text().splitlines(True) if c.bed.addr(1) not in line]
         inventory.write_text("".join(lines).replace("host2", "host1"))
