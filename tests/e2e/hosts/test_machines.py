@@ -63,7 +63,7 @@ class CloneTest(MachineCase):
         c = self.c
         self.clone_host1()
         self.assertEqual(self.sleepers(2), [])
-        self.assertIn("is a clone of host1", c.run("bootstrap", "host2", check=4).stdout)
+        self.assertIn("is a clone of host1", c.run("bootstrap", "host2", check=2).stdout)
         wait_for(lambda: [one["state"] for one in c.endpoints("sleeper")] == ["ready"], what="the original")
         before = self.sleepers(1), c.endpoints("sleeper")
         c.run("unbootstrap", "host2", "--purge", "--yes")

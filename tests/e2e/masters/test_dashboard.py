@@ -261,10 +261,10 @@ class NothingServesPageTest(OutagePageTest):
         self.c.run("signal", "KILL", "api/0", "api/1", "api/2")
         self.lose_host3()
         wait_for(lambda: self.master.get("services/api")["serving"] == 0, what="the outage")
-        with self.master.stream("logs?service=api&follow=true&lines=0") as log:
+        with self.master.stream("logs?service=api&follow=true&lines=10") as log:
             self.follow("roll back")
             self.c.bed.boot(3)
-            next(event for event in log if "up on host3" in str(event))
+            log.until("line", lambda line: line["text"] == "up on host3")
 
 
 @needs_node

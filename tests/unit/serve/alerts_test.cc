@@ -429,9 +429,10 @@ TEST_CASE_FIXTURE(AlertWorld, "alerts: PagerDuty gets a rise under a new key, an
   CHECK(key(1) != key(0));
   CHECK(key(2) == key(0));
   changeLeader();
+  REQUIRE(turn() == Messages{"resolved quorum-at-risk"});
   cluster.setHostState("host2", HostState::kUp);
   REQUIRE(after(5) == Messages{"resolved host-down"});
-  CHECK(key(3) == key(1));
+  CHECK(key(4) == key(1));
 }
 
 TEST_CASE("alerts: the heartbeat stops only while every other target fails") {
