@@ -221,6 +221,8 @@ class InstalledLeaderPageTest(OutagePageTest):
         c.edit("api", "observe: 0s", "observe: 0s, canary: 1")
         c.run("apply", "--yes")
         c.run("serve", "--install")
+        for version in "23":
+            c.run("release", "push", "api", version)
         for host in 1, 2, 3:
             c.bed.exec(host, "touch", "/etc/hang-3")
         self.master.url = f"http://{c.bed.addr(1)}:8470"
