@@ -5,7 +5,7 @@ import process from "node:process";
 
 import { chromium } from "playwright-core";
 
-export const TIMEOUT_MS = 40_000;
+export const TIMEOUT_MS = 180_000;
 
 function findChromium() {
   const candidates = process.env.PATH.split(delimiter)

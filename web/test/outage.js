@@ -9,7 +9,7 @@ import { promisify } from "node:util";
 import { logIn } from "./browser.js";
 import { appears, button, card, dialog, page, runSteps } from "./steps.js";
 
-const { url, token, deployToken, cli, steps } = await json(process.stdin);
+const { url, token, deployToken, cli, killLeader, steps } = await json(process.stdin);
 
 async function clusterctl(...words) {
   const [program, ...options] = cli.command;
@@ -170,7 +170,7 @@ const STEPS = {
     await chooseVersion("3")();
     await button("Deploy api", dialog).click();
     await appears("api/", dialog.getByRole("log"));
-    await clusterctl("signal", "KILL", "clusterctl-master");
+    await promisify(execFile)(killLeader[0], killLeader.slice(1));
     await appears("The operation was lost.", dialog);
     assert.equal(await button("Interrupt", dialog).count(), 0);
     await button("Close").click();

@@ -188,8 +188,9 @@ signal.pause()
         self.master = self.enterContext(Master(c))
         self.master.await_leader()
 
-    def follow(self, *steps):
+    def follow(self, *steps, **settings):
         done = run_script("outage.js", {
+            **settings,
             "url": self.master.url, "token": self.master.token(), "deployToken": self.deploy_token, "steps": steps,
             "cli": {"command": self.c.command(), "environment": self.c.environment()}})
         self.assertEqual(done.returncode, 0, f"{done.stdout}\n--- master\n{self.master.log()}")
@@ -226,8 +227,10 @@ class InstalledLeaderPageTest(OutagePageTest):
         for host in 1, 2, 3:
             c.bed.exec(host, "touch", "/etc/hang-3")
         self.master.url = f"http://{c.bed.addr(1)}:8470"
+        [leader] = c.instances("clusterctl-master").values()
         self.follow("stop at a canary, and finish", "interrupt a deploy that hangs",
-                    "lose the leader during a deploy that hangs")
+                    "lose the leader during a deploy that hangs",
+                    killLeader=[str(word) for word in c.bed.exec_command(1, "kill", "-KILL", str(leader["pid"]))])
 
 
 class RoutePageTest(OutagePageTest):

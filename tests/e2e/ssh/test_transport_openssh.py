@@ -53,7 +53,7 @@ class Auto(Case):
 
     def test_host_certificate_takes_no_connection_without_a_login(self):
         sshd = self.certified_sshd()
-        self.needs_openssh(port=sshd.port)
+        self.ok("exec", "echo hi", port=sshd.port)
         self.assertNotRegex(sshd.log.read_text(), r"(closed|reset|Disconnected).*\[preauth\]")
 
     def test_host_certificate_overrides_an_outdated_plain_key(self):
