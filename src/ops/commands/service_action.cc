@@ -47,7 +47,7 @@ Result<Planned> planAction(Operation& operation, Operation& observer, const Inte
   CCTL_TRY(Planned planned, planIntent(observer, intent));
   if (intent.action == Action::kDrain)
     CCTL_CHECK(checkMayDrain(planned.snapshot, intent.manifest(), intent.instances,
-                             planned.plan.before->serving, intent.allows_degraded));
+                             planned.plan.before->serving, planned.intent.allows_degraded));
   if (intent.action != Action::kRestart) return planned;
   reportOrder(operation, planned);
   CCTL_CHECK(checkViewsFor(operation, planned));
