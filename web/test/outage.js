@@ -174,8 +174,7 @@ const STEPS = {
     await appears("The operation was lost.", dialog);
     assert.equal(await button("Interrupt", dialog).count(), 0);
     await button("Close").click();
-    await button("Roll back api", card("current problem")).first().click();
-    assert.match(await followAdviceAndConfirm(), /^Done/);
+    await appears("3 of 3", page.locator(".facts")); // the new leader undoes the deploy
     assert.deepEqual(versionsOf(await agreeWithStatus()), ["2"]);
   },
 
