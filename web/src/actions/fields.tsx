@@ -1,5 +1,5 @@
 // The operands of an action.
-import { useEffect } from "preact/hooks";
+import { useLayoutEffect } from "preact/hooks";
 
 import { useReleases } from "../api/releases";
 import { useResource } from "../api/resource";
@@ -18,7 +18,8 @@ interface ChoiceProps {
 function VersionField({ service, onlyGood, value, onChange }: ChoiceProps & { service: string; onlyGood: boolean }) {
   const { data, error, suggested } = useReleases(service);
   const releases = data?.filter(({ good }) => good || !onlyGood) ?? [];
-  useEffect(() => {
+  // An effect after the paint could replace a version that the user has just chosen.
+  useLayoutEffect(() => {
     if (!onlyGood && !value && suggested) onChange(suggested);
   }, [suggested]);
   return (
