@@ -45,7 +45,8 @@ struct HelloReply {
   std::string cluster_release{};  // see cluster_facts.h; empty: it has not been told
   std::string default_user{};     // of a generation without `user`; empty: `user`
   std::vector<std::string> root_aliases{};  // further accounts with the UID 0
-  std::string closed_dir{};  // `root`, or a directory above it, that other users cannot enter
+  std::string closed_dir{};     // `root`, or a directory above it, that other users cannot enter
+  bool is_new_machine = false;  // as in HostFaults
 };
 
 struct ShutdownRequest {

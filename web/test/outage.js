@@ -9,7 +9,7 @@ import { promisify } from "node:util";
 import { logIn } from "./browser.js";
 import { appears, button, card, dialog, page, runSteps } from "./steps.js";
 
-const { url, token, deployToken, cli, steps } = await json(process.stdin);
+const { url, token, deployToken, cli, killLeader, steps } = await json(process.stdin);
 
 async function clusterctl(...words) {
   const [program, ...options] = cli.command;
@@ -170,13 +170,26 @@ const STEPS = {
     await chooseVersion("3")();
     await button("Deploy api", dialog).click();
     await appears("api/", dialog.getByRole("log"));
-    await clusterctl("signal", "KILL", "clusterctl-master");
+    await promisify(execFile)(killLeader[0], killLeader.slice(1));
     await appears("The operation was lost.", dialog);
     assert.equal(await button("Interrupt", dialog).count(), 0);
     await button("Close").click();
-    await button("Roll back api", card("current problem")).first().click();
-    assert.match(await followAdviceAndConfirm(), /^Done/);
+    await appears("3 of 3", page.locator(".facts")); // the new leader undoes the deploy
     assert.deepEqual(versionsOf(await agreeWithStatus()), ["2"]);
+  },
+
+  async "try the actions that cannot end an outage"() {
+    const actions = [
+      ["services/api", "Restart"], ["services/api", "Scale", chooseCount(4)], ["services/api/0", "Migrate"],
+      ["hosts/host3", "Drain"], ["services/api", "Stop"], ["services/api", "Start"],
+    ];
+    for (const [path, name, prepare] of actions) {
+      await openDialog(path, name);
+      await prepare?.();
+      const outcome = await followAdviceAndConfirm();
+      assert.equal(outcome.startsWith("Done"), name === "Stop", `${name}: ${outcome}`);
+      assert.deepEqual(await agreeWithStatus(), []);
+    }
   },
 
   async "say that a log lacks a host"() {

@@ -30,6 +30,7 @@ Result<ssh::BootstrapResult> installShim(const Inventory& inventory, const ShimI
   if (host.ssh.become == Become::kSudo) request.become = ssh::Become::kSudo;
   request.sudo_if_needed = !host.ssh.become;
   request.force = install.force;
+  request.confirms_machine = install.confirms_machine;
   const size_t at_once = std::min(install.forks, inventory.hosts.size());
   const size_t size = std::max(request.shim.size(), request.shim_aarch64.size());
   const Millis sending = std::min(Millis(size * at_once / kSlowLine), kLongestSending);

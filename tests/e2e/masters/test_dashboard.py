@@ -188,8 +188,9 @@ signal.pause()
         self.master = self.enterContext(Master(c))
         self.master.await_leader()
 
-    def follow(self, *steps):
+    def follow(self, *steps, **settings):
         done = run_script("outage.js", {
+            **settings,
             "url": self.master.url, "token": self.master.token(), "deployToken": self.deploy_token, "steps": steps,
             "cli": {"command": self.c.command(), "environment": self.c.environment()}})
         self.assertEqual(done.returncode, 0, f"{done.stdout}\n--- master\n{self.master.log()}")
@@ -221,11 +222,40 @@ class InstalledLeaderPageTest(OutagePageTest):
         c.edit("api", "observe: 0s", "observe: 0s, canary: 1")
         c.run("apply", "--yes")
         c.run("serve", "--install")
+        for version in "23":
+            c.run("release", "push", "api", version)
         for host in 1, 2, 3:
             c.bed.exec(host, "touch", "/etc/hang-3")
         self.master.url = f"http://{c.bed.addr(1)}:8470"
+        [leader] = c.instances("clusterctl-master").values()
         self.follow("stop at a canary, and finish", "interrupt a deploy that hangs",
-                    "lose the leader during a deploy that hangs")
+                    "lose the leader during a deploy that hangs",
+                    killLeader=[str(word) for word in c.bed.exec_command(1, "kill", "-KILL", str(leader["pid"]))])
+
+
+class RoutePageTest(OutagePageTest):
+    def test_visitors_get_every_answer_during_the_actions(self):
+        c, site = self.c, "api.example.com"
+        cert, key = self_signed(c.directory, f"DNS:{site}")
+        c.append("cluster.yaml", "ingress: {hosts: [host1]}\n")
+        c.manifest("api", json.dumps({
+            "service": "api", "place": {"group": "pool", "count": 3}, "run": ["bin/echo"], "ports": {"http": "auto"},
+            "health": {"ready": {"http": "http:/"}, "start_timeout": "2m"}, "upgrade": {"observe": "0s"},
+            "secrets": {"cert": {"file": str(cert)}, "key": {"file": str(key)}},
+            "route": {"host": site, "tls": {"cert": "{{secret.cert}}", "key": "{{secret.key}}"}}}))
+        c.release("api", "4", {"bin/echo": ECHO})
+        c.run("apply", "--yes", "--set", "api=4")
+        with load([c.bed.addr(1)], site):
+            self.follow("restart", "drain an instance", "scale", "migrate", "drain host3")
+
+
+class AllCrashPageTest(OutagePageTest):
+    def test_every_action_agrees_with_status_while_nothing_serves(self):
+        for host in 1, 2, 3:
+            self.c.bed.exec(host, "touch", "/etc/broken-1")
+        self.c.run("signal", "KILL", "api/0", "api/1", "api/2")
+        wait_for(lambda: self.master.get("services/api")["serving"] == 0, what="the outage")
+        self.follow("try the actions that cannot end an outage", "deploy")
 
 
 class NothingServesPageTest(OutagePageTest):
@@ -236,10 +266,10 @@ class NothingServesPageTest(OutagePageTest):
         self.c.run("signal", "KILL", "api/0", "api/1", "api/2")
         self.lose_host3()
         wait_for(lambda: self.master.get("services/api")["serving"] == 0, what="the outage")
-        with self.master.stream("logs?service=api&follow=true&lines=0") as log:
+        with self.master.stream("logs?service=api&follow=true&lines=10") as log:
             self.follow("roll back")
             self.c.bed.boot(3)
-            next(event for event in log if "up on host3" in str(event))
+            log.until("line", lambda line: line["text"] == "up on host3")
 
 
 @needs_node
