@@ -33,6 +33,7 @@ void tellInventory(Context& context, const Inventory& inventory, const Membershi
           host, fmt::format("restore it in {}/cluster.yaml, or replace it with another host: "
                             "'clusterctl registry members replace {} HOST'",
                             inventory.directory, host));
+  if (inventory.has_default_registry) return;
   context.progress().warning(
       "", fmt::format("write this into {}/cluster.yaml, else other commands are refused:\n"
                       "  registry: {{hosts: [{}]}}",

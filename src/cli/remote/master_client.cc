@@ -36,8 +36,8 @@ Error errorOfAnswer(const std::string& url, int status, const Json& body) {
   if (body.contains("code")) return {codeFromName(body.at("code").get<std::string>()), message};
   if (status == 404 || status == 405 || status == 413)
     return {Code::kRefused,
-            fmt::format("the master at {} is too old for this command, or the URL's path is wrong; "
-                        "upgrade it with 'clusterctl serve --install'",
+            fmt::format("the master at {0} does not know this command, or the URL's path is wrong; "
+                        "{0}/api/v1/executable has the clusterctl of its release",
                         url)};
   if (status == 401 || status == 403) return {Code::kRefused, message};
   return {status == 429 || status == 503 ? Code::kUnreachable : Code::kError, url + ": " + message};

@@ -22,8 +22,7 @@ Result<void> followCopy(Operation& operation, const protocol::ReleaseCopy& copy,
   for (;;) {
     CCTL_TRY(const protocol::LeaderAnswer answer,
              sendToLeader(operation, {.copy = copy}, operation.cancel));
-    if (!answer.copy)
-      return fail(Code::kRefused, "it is too old; 'clusterctl serve --install' upgrades it");
+    if (!answer.copy) return fail(Code::kRefused, "it has not begun the copy");
     const protocol::CopyProgress& progress = *answer.copy;
     operation.events.onTransfer("the leader", progress.has_ended ? total : progress.sent, total);
     for (const std::string& host : progress.installed)

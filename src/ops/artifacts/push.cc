@@ -75,8 +75,7 @@ Result<bool> shareInstalledImage(const Operation& operation, HostConnection& hos
       protocol::ImageShareRequest{info.service.str(), info.version.str(), info.digest,
                                   operation.identity.text(), processes},
       Deadline::in(kRequestTimeout), operation.cancel);
-  if (shared || shared.error().code == Code::kNotFound || isUnknownRequest(host, shared.error()))
-    return shared.has_value();
+  if (shared || shared.error().code == Code::kNotFound) return shared.has_value();
   return fail(shared.error());
 }
 

@@ -3,7 +3,6 @@
 #include <algorithm>
 
 namespace cctl::ops {
-namespace {}  // namespace
 
 Result<HostReport> probeHostStatus(HostConnection& host, const std::string& service,
                                    const CancelToken* cancel) {

@@ -65,11 +65,10 @@ protocol::ViewsRequest encodeViews(const std::vector<View>& views, const HostNam
   return request;
 }
 
-// Warns if a host has rejected its alerts or views. An old shim that does not know the request is
-// no cause for a warning if the list is `empty`.
+// Warns if a host has rejected its alerts or views.
 void warnOfSetting(Operation& operation, const HostConnection& host, std::string_view what,
-                   const Result<protocol::Empty>& reply, bool empty) {
-  if (reply || (reply.error().code == Code::kBadInput && empty)) return;
+                   const Result<protocol::Empty>& reply) {
+  if (reply) return;
   operation.events.warning(host.name.str(),
                            fmt::format("{} were not changed: {}", what, reply.error().message));
 }
@@ -112,9 +111,8 @@ void pushHostSettings(Operation& operation, const std::vector<HostName>& hosts, 
                           [&] { viewed = callEach(operation, connections, views_of); }});
   for (size_t i = 0; i < connections.size(); ++i) {
     const HostConnection& host = *connections[i];
-    warnOfSetting(operation, host, "alerts", hooked[i], hooks.hooks.empty());
-    warnOfSetting(operation, host, "views", viewed[i],
-                  encodeViews(inventory.views, host.name).views.empty());
+    warnOfSetting(operation, host, "alerts", hooked[i]);
+    warnOfSetting(operation, host, "views", viewed[i]);
   }
 }
 

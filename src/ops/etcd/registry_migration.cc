@@ -192,8 +192,7 @@ Result<void> takeOverHosts(const RegistryMigration& migration, const HostSurvey&
     if (!reply.membership || reply.membership->cluster != target.cluster ||
         reply.epoch < target.epoch)
       return fail(Code::kConflict,
-                  "{0} has not joined the new registry: another command has changed its data, or "
-                  "its shim is too old ('clusterctl bootstrap {0}' upgrades it)",
+                  "{0} has not joined the new registry: another command has changed its data",
                   host);
   }
   return {};

@@ -30,10 +30,6 @@ bool needsHome(const std::string& root) { return !root.empty() && root[0] == '~'
 
 }  // namespace
 
-bool isOlderShim(const protocol::HelloReply& hello) {
-  return Build{hello.version, hello.commit_time} < thisBuild();
-}
-
 Result<std::unique_ptr<Fleet>> Fleet::create(const Inventory& inventory, FleetOptions options,
                                              EventSink& events, const CancelToken* cancel) {
   std::unique_ptr<Fleet> fleet(new Fleet(inventory, std::move(options), events, cancel));

@@ -11,8 +11,6 @@ namespace {
 
 constexpr Millis kBundleLoadsWithin{20'000};
 constexpr Millis kAskMastersEvery{100};
-constexpr Millis kSilentMastersLoadWithin{
-    2'500};  // those before 0.4.0 have no status, and poll every 2 s
 
 }  // namespace
 
@@ -25,10 +23,8 @@ Result<void> awaitBundleLoaded(Operation& operation, std::vector<HostName> hosts
     // Another command may have pushed a newer one.
     CCTL_TRY(const MasterRecord record, readMasterRecord(operation.registers));
     const auto is_behind = [&](const protocol::InstanceStatus& master) {
-      if (master.state != protocol::InstanceState::kReady) return false;
-      return master.status_text.empty()
-                 ? timer.elapsed() < kSilentMastersLoadWithin
-                 : !master.status_text.starts_with(loadedBundleStatus(record.bundle));
+      return master.state == protocol::InstanceState::kReady &&
+             !master.status_text.starts_with(loadedBundleStatus(record.bundle));
     };
     for (const auto& [host, report] :
          probeHosts(operation.fleet, hosts, kMasterService, operation.cancel))

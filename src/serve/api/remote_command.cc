@@ -101,7 +101,6 @@ Result<CommandReach> checkRemoteCommand(const CommandCall& call) {
 
 std::string encodeRemoteCommand(const RemoteCommand& command) {
   Json json = remoteCommandJson(command);
-  // An older master rejects this key.
   if (!command.call.settings.empty()) json["settings"] = Json::parse(command.call.settings);
   return dumpJson(json) + "\n";
 }

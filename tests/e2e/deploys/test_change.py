@@ -429,8 +429,8 @@ class ChangeTest(Scenarios):
         names.append("free")
         self.c.run("stop", "-y", *names)
         path = self.c.root_path(1, f"services/{middle}/1.0.0/bin/server")
-        os.chmod(path, 0o755)
-        with open(path, "a") as file:
+        os.unlink(path)  # the other services share that file
+        with open(path, "w") as file:
             file.write("# changed\n")
         done = self.c.run("start", *names, check=2)
         self.assertEqual(self.order_in(done.stderr, names, "ready"), [base, "free"], done.stderr)

@@ -769,7 +769,7 @@ class UnreachableTest(Scenarios):
 
     @real_hosts
     def test_what_was_starting_on_a_host_that_was_lost_is_not_counted_as_ready(self):
-        self.deployed("starting", place="{hosts: [host1, host2, host3]}")
+        self.deployed("starting", place="{hosts: [host1, host2, host3]}", more="user: root\n")
         self.c.edit("starting", "drain: 1s", "drain: 1s, max_unreachable: 1")
         ends_sshd = SERVER.format(version="1.1.0", mode="good").replace(
             'if MODE == "crash":', 'os.system("[ $CLUSTERCTL_HOST = host3 ] && mkdir once && pkill -KILL sshd")\nif MODE == "crash":')

@@ -550,6 +550,7 @@ class FiveHosts(RegistryTest):
 
     def test_members_come_and_go_and_the_registry_is_recovered_from_what_is_left(self):
         c = self.cluster(5)
+        self.name_hosts(c, self.HOSTS[:3])
         self.deployed(c)
         c.run("registry", "members", "add", "host4", check=65)  # an even number
         added = c.run("registry", "members", "add", "host[4-5]")
