@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <nlohmann/json.hpp>
 
-#include "base/build.h"
 #include "base/version.h"
 #include "model/core/host_paths.h"
 #include "ops/fleet/absent_shim.h"
@@ -302,8 +301,6 @@ Result<void> Fleet::standIn(const Host& host, HostConnection& connection, const 
   }
   return {};
 }
-
-bool hasNoShim(const Error& error) { return error.cause == Cause::kShimAbsent; }
 
 Result<std::unique_ptr<ShimClient>> Fleet::openOn(ssh::HostLink& link, const HostName& name,
                                                   const std::string& root,

@@ -2,7 +2,6 @@
 
 #include "base/build.h"
 #include "ops/fleet/fixed_address.h"
-#include "ops/fleet/fleet.h"
 
 namespace cctl::ops {
 namespace {
@@ -14,10 +13,6 @@ constexpr size_t kSlowLine = 64;  // bytes a millisecond
 constexpr Millis kLongestSending{600'000};
 
 }  // namespace
-
-bool isOlderShim(const protocol::HelloReply& hello) {
-  return Build{hello.version, hello.commit_time} < thisBuild();
-}
 
 Result<ssh::BootstrapResult> installShim(const Inventory& inventory, const ShimInstall& install,
                                          HostConnection& connection, const CancelToken* cancel) {
