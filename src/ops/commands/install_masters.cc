@@ -364,9 +364,9 @@ Result<bool> needsNewInstall(Operation& operation) {
            masterSpec(inventory.serve, hosts, deployed.version, false, certificateDigest(bundle)));
   CCTL_TRY(const std::set<HostName> drained, readDrained(operation.registers));
   const auto inputs = [&](const Manifest& of) {
-    std::set<HostName> hosts = drained;
-    hosts.insert(of.place.hosts.begin(), of.place.hosts.end());
-    return std::pair(hosts, of.source.find("run")->canonical());
+    std::set<HostName> placed = drained;
+    placed.insert(of.place.hosts.begin(), of.place.hosts.end());
+    return std::pair(placed, of.source.find("run")->canonical());
   };
   return inputs(deployed.manifest) != inputs(wanted.manifest);
 }

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <nlohmann/json.hpp>
 
+#include "base/build.h"
 #include "base/version.h"
 #include "model/core/host_paths.h"
 #include "ops/fleet/absent_shim.h"

@@ -10,6 +10,7 @@ namespace cctl::ops {
 namespace {
 
 constexpr Millis kBundleLoadsWithin{20'000};
+constexpr Millis kOwnMasterLoadsWithin{5'000};
 constexpr Millis kAskMastersEvery{100};
 
 }  // namespace
@@ -41,7 +42,7 @@ Result<void> awaitBundleLoaded(Operation& operation, std::vector<HostName> hosts
 }
 
 Result<void> adoptCurrentInventory(Operation& operation) {
-  for (const Timer timer(operation.runtime(), 2 * kSilentMastersLoadWithin); !timer.passed();) {
+  for (const Timer timer(operation.runtime(), kOwnMasterLoadsWithin); !timer.passed();) {
     operation.fleet.renewInventory();
     if (operation.inventory().bundle.empty()) return {};
     CCTL_TRY(const MasterRecord record, readMasterRecord(operation.registers));

@@ -41,6 +41,7 @@ struct Mutant {
   bool sends_everything = false;       // every command sends its whole checkout
   bool keeps_first_inventory = false;  // a pipeline that has waited for its lock
   bool ignores_refused_alerts = false;
+  bool pages_as_warnings = false;  // which wake nobody
 };
 
 struct Cluster {

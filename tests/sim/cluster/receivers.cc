@@ -3,6 +3,7 @@
 #include <nlohmann/json.hpp>
 #include <set>
 
+#include "base/append.h"
 #include "serve/alerts/alert_messages.h"
 #include "sim/cluster/cluster.h"
 
@@ -79,7 +80,10 @@ void Receivers::notifyPerson(Receiver& pager, const std::string& key, const Json
       cluster_.reportOnce("pagerduty", "this rise in severity notifies nobody: " + text);
     return;
   }
-  const Notification now{trigger.at("payload").at("severity"), is_answered ? leaderRecord() : ""};
+  const Json& payload = trigger.at("payload");
+  const Notification now{
+      cluster_.mutant.pages_as_warnings ? "warning" : payload.value("severity", ""),
+      payload.value("component", ""), is_answered ? leaderRecord() : ""};
   if (is_answered && last.leader == now.leader && !key.starts_with("quorum-lost") &&
       !cluster_.registry_was_restored)
     cluster_.reportOnce("pagerduty", "this alert notifies a second time: " + text);
@@ -180,17 +184,47 @@ Violations Receivers::findDisagreement() const {
   return found;
 }
 
+// Asks the hosts, not the leader. The page of a lost host stands for the services on it.
+Violations Receivers::findSilentOutages() const {
+  const World& world = cluster_.world;
+  const auto has_paged = [&](const std::string& service) {
+    const auto pager = receivers_.find("pagerduty");
+    return pager != receivers_.end() &&
+           std::ranges::any_of(pager->second.notifications, [&](const auto& one) {
+             return pager->second.open.at(one.first) == WallTime::max() &&
+                    one.second.severity == "critical" && one.second.service == service;
+           });
+  };
+  Violations found;
+  for (const std::string& service : world.keysBelow("desired/")) {
+    const ops::Desired desired = world.desired(service);
+    const bool should_run = !desired.spec_digest.empty() && desired.held.empty();
+    const auto is_on = [&](const auto& placed) { return world.hosts.at(placed.second).powered; };
+    const bool runs = std::ranges::any_of(world.running(service), [&](const std::string& process) {
+      return world.hosts.at(process.substr(0, process.find(' '))).powered;
+    });
+    if (should_run && !desired.placement.empty() && !runs && !has_paged(service) &&
+        (std::ranges::any_of(desired.placement, is_on) || !has_paged("")))
+      found.push_back(fmt::format("pagerduty: nothing of {} runs, and nobody was paged", service));
+  }
+  return found;
+}
+
 Violations Receivers::checkAgreement() {
   for (auto& [name, receiver] : receivers_) receiver.fails_until = Millis(0);
   const auto is_failing = [&] {
     return Json::parse(cluster_.world.read("alerts").value.text).contains("failing");
   };
   for (const Millis end = cluster_.world.now + kReceiversAgreeWithin;
-       cluster_.world.now < end && (is_failing() || !findDisagreement().empty());)
+       cluster_.world.now < end &&
+       (is_failing() || !findDisagreement().empty() || !findSilentOutages().empty());)
     cluster_.fibers.wait(Millis(1'000));
   if (is_failing()) return {"receiver: it answers, and still counts as failing"};
   // A restored registry lacks the alerts that were sent since its backup.
-  return cluster_.registry_was_restored ? Violations() : findDisagreement();
+  if (cluster_.registry_was_restored) return {};
+  Violations found = findDisagreement();
+  appendTo(found, findSilentOutages());
+  return found;
 }
 
 }  // namespace cctl::opsim

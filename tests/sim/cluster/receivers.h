@@ -31,12 +31,14 @@ class Receivers {
   void fail(const std::string& name, const std::string& how, Millis span);
   // Call it in a fiber.
   serve::AlertDelivery receive(const LeaderAlert& rule, const std::vector<serve::Alert>& alerts);
-  // Ends all failures, and waits until each receiver has exactly the leader's open alerts.
+  // Ends all failures, and waits until each receiver has exactly the leader's open alerts, and a
+  // person has been paged for each service of which no process runs.
   Violations checkAgreement();
 
  private:
   struct Notification {
     std::string severity;
+    std::string service;
     std::string leader;  // that has got the answer; empty: none
   };
   struct Receiver {
@@ -51,6 +53,7 @@ class Receivers {
   void notifyPerson(Receiver& pager, const std::string& key, const Json& trigger, bool is_answered);
   void accept(const std::string& name, const Json& message, bool is_answered);
   Violations findDisagreement() const;
+  Violations findSilentOutages() const;
   std::string leaderRecord() const;
 
   Cluster& cluster_;
