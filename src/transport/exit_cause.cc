@@ -4,8 +4,8 @@ namespace cctl::ssh {
 
 Cause causeOfExit(int exit_status, std::string_view error_output) {
   constexpr int kNotFoundStatus = 127;  // POSIX.1, Shell Command Language, 2.8.2
-  // These phrases are protocol. The relay of 0.1.0 reports its diagnosis only as text, and
-  // every later relay must keep printing them.
+  // These phrases are protocol. A relay reports its diagnosis only as text, and an upgrade
+  // meets the relay of any earlier release.
   constexpr std::string_view kSocketBroken = ", but nobody can talk to it: ";
   constexpr std::string_view kNotRunning = "; no shim runs there";
   constexpr std::string_view kNotBooted = ", and none has since the host booted";

@@ -121,7 +121,7 @@ Result<void> downloadWholeRelease(Operation& operation, HostConnection& host,
   CCTL_CHECK(writer.begin());
   const Result<void> read =
       downloadPath(operation, host, download, protocol::kWholeRelease, writer);
-  // A shim up to 0.5.0 looks for a file of that name.
+  // A shim that cannot send the whole release looks for a file of that name.
   if (!read && read.error().code == Code::kNotFound && writer.received() == 0)
     return downloadEachFile(operation, host, download);
   return read ? writer.finish() : read;

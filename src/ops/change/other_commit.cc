@@ -61,7 +61,7 @@ Result<std::vector<std::string>> findEditsOfJobs(Operation& operation, const Int
   return names;
 }
 
-// Masters before 0.9.0 record no edits. For them, this also finds the files of a job that
+// Records from before 0.9.0 have no edits. For them, this also finds the files of a job that
 // `rollback` has undone.
 bool hasFilesOfOtherJob(Operation& operation, const WantedService& wanted, const Desired& desired) {
   const Inventory& inventory = *wanted.inventory;

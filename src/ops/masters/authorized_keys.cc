@@ -16,8 +16,7 @@ namespace cctl::ops {
 namespace {
 
 constexpr std::string_view kKeyOptions = "restrict,command=\"";
-// Ends the comment of an ECDSA key. Builds before 0.10.0 remove each line whose last word names a
-// master unless they know its key, which would lock the masters out.
+// Ends the comment of an ECDSA key in the hosts' authorized_keys.
 constexpr std::string_view kEcdsaMark = " ecdsa";
 constexpr int kChangedMeanwhile = 75;
 constexpr int kEditAttempts = 3;

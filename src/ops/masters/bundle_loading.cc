@@ -12,7 +12,7 @@ namespace {
 constexpr Millis kBundleLoadsWithin{20'000};
 constexpr Millis kAskMastersEvery{100};
 constexpr Millis kSilentMastersLoadWithin{
-    2'500};  // those before 0.4.0 have no status, and poll every 2 s
+    2'500};  // a master without a status polls for its bundle every 2 s
 
 }  // namespace
 

@@ -48,8 +48,7 @@ ProbedSizes probeSizes(Operation& operation, const std::vector<HostName>& hosts)
   return sizes;
 }
 
-// The sizes that the leader knows. Empty if no leader answers, or if it or the relaying shim is
-// older than 0.10.0.
+// The sizes that the leader knows. Empty if no leader answers.
 std::map<HostName, HostSize> sizesFromLeader(Operation& operation) {
   KnownSizes& known = *operation.sizes;
   std::unique_lock lock(known.mutex);

@@ -176,7 +176,7 @@ Result<void> addApiToken(registry::Registers& registers, const ApiToken& token, 
 Result<void> revokeApiToken(registry::Registers& registers, const std::string& name, bool dry_run) {
   const auto is_named = [&](const ApiToken& token) { return token.name == name; };
   bool existed = false;
-  // Both can have the name, because 0.2.0 checks only the first when it adds a token.
+  // Both can have the name, because 0.2.0 stored a token without checking the second.
   for (const char* key : {kTokensKey, kLimitedTokensKey}) {
     CCTL_TRY(const ApiTokens before, readTokensIn(registers, key));
     if (std::ranges::none_of(before, is_named)) continue;

@@ -126,7 +126,7 @@ uint64_t fencingToken(uint64_t revision) { return registry::raisedTo(1, revision
 JsonText encodeLock(const LockValue& value) {
   Json json = encodeChange(value.holder);
   json["format"] = kLockFormat;
-  // Only here: in a history entry, 0.1.0 would take a further field for tampering.
+  // These fields belong to the lock, and stay out of the history's entries.
   if (const uint64_t term = value.holder.identity.term; term != 0) json["term"] = term;
   if (value.holder.is_of_apply) json["apply"] = true;
   if (value.holder.is_watching) json["watching"] = true;

@@ -16,7 +16,7 @@ JsonText encodeMasters(const MasterRecord& record) {
   Json keys = Json::object();
   for (const auto& [host, key] : record.keys) keys[host.str()] = key;
   Json json = {{"format", kMastersFormat}, {"keys", keys}, {"bundle", record.bundle}};
-  // Builds before 0.10.0 reject another kind of key under `keys`.
+  // The stored format has only Ed25519 keys under `keys`.
   for (const auto& [host, key] : record.ecdsa_keys) json["ecdsa_keys"][host.str()] = key;
   return {dumpJson(json)};
 }

@@ -14,7 +14,7 @@
 
 namespace cctl::shim {
 
-// Version 0.4.0 wrote only the identity of the data directory, and still reads that.
+// Version 0.4.0 wrote only the identity of the data directory.
 struct RecordFile {
   int format = 1;
   StoragePlace data{};
