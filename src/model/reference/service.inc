@@ -1575,7 +1575,7 @@ R"json({
    }
   },
   "health": {
-   "description": "Readiness and liveness probes. Each probe has exactly one of the keys `tcp`, `http`, `exec` and `notify`.",
+   "description": "Readiness and liveness probes. Each probe has exactly one of the keys `tcp`, `http`, `grpc`, `exec` and `notify`.",
    "type": "object",
    "additionalProperties": false,
    "properties": {
