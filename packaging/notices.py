@@ -37,7 +37,7 @@ clusterctl ({version}) stable; urgency=medium
 
 def third_party_rows(columns: int) -> list[list[str]]:
     """The body of the table in the third-party list that has this many columns."""
-    lines = re.findall(r"(?m)^\| (.*) \|$", (TOP / "docs/third-party.md").read_text("utf-8"))
+    lines = re.findall(r"(?m)^\| (.*) \|$", (TOP / "docs/reference/third-party.md").read_text("utf-8"))
     return [row for line in lines if len(row := line.replace("`", "").split(" | ")) == columns][1:]
 
 

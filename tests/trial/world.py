@@ -30,7 +30,7 @@ failover: true
 
 def firewall_rules(addresses):
     """The manual's, with the hosts' addresses in place of WireGuard. As in Debian, a reload flushes every table."""
-    rules = re.search(r"rules='(.*?)'", read_recipe("public-addresses.md"), re.S)[1]
+    rules = re.search(r"rules='(.*?)'", read_recipe("../networks.md"), re.S)[1]
     rules = rules.replace("udp dport 51820 accept", f"ip saddr {{ {', '.join(addresses)} }} accept")
     keep_nat = re.search(r"`(table ip keep_nat .*)`", read_recipe("../containers.md"))[1]
     return f"flush ruleset\n{rules.replace('443 }', '443, 8470 }')}\n{keep_nat}\n"

@@ -59,7 +59,7 @@ void separateFilesAreMeant(Check& c) {
   if (c.seen.plan->sharing.gets_separate_files && c.seen.plan->split_files.empty())
     c.warnIfAny(fmt::format(
         "each of its {} instances has its own files, so a visitor's upload reaches only one; keep "
-        "one instance, or let the others use its files with `data_of` (docs/files.md)",
+        "one instance, or let the others use its files with `data_of` (docs/stateful.md)",
         c.intent().instances.size()));
 }
 

@@ -110,7 +110,7 @@ Remedies forFinding(const Inventory& inventory, const Finding& finding) {
     case Trouble::kRegistryLost:
       return byHand(
           "bring the members' disks back, or else deploy each service again "
-          "(docs/recipes/recovery.md)");
+          "(docs/registry.md)");
     case Trouble::kNoRegistry:
     case Trouble::kOtherDisk:
     case Trouble::kEtcd:

@@ -149,7 +149,7 @@ class RecipeTest(unittest.TestCase):
         inside(c, "db", "sh", "-c", "umask 77; echo 1 >/a/photo; echo 2 >/ab/photo")
         c.text("data", "backup", "db")
         c.bed.exec(2, f"rm {ROOT}/services/db/instances/0/data/a/photo")
-        one_file = re.search(r"restic dump \S+", read_recipe("../files.md"))[0]
+        one_file = re.search(r"restic dump \S+", read_recipe("../stateful.md"))[0]
         saved = c.bed.exec(1, f"RESTIC_PASSWORD={PASSWORD} RESTIC_REPOSITORY={VAULT}/demo/db/0 {one_file} "
                               f"{c.snapshots('db')[-1]['id']} /data/a/photo")
         self.assertEqual(saved.stdout, "1\n")

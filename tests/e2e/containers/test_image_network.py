@@ -240,7 +240,7 @@ class WithoutNft(NatTest):
 
 
 class OldFirewallRecipe(NatTest):
-    # From docs/recipes/public-addresses.md of 0.4.0.
+    # From 0.4.0's recipe for hosts with public addresses.
     RULES = """table inet clusterctl
 delete table inet clusterctl
 table inet clusterctl {

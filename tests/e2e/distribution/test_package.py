@@ -61,7 +61,8 @@ class PackageTest(unittest.TestCase):
         for page in Path(TOP, "man").glob("*.[15]"):
             packed = self.usr / f"share/man/man{page.suffix[1]}/{page.name}.gz"
             self.assertEqual(gzip.decompress(packed.read_bytes()), page.read_bytes())
-        self.assertLessEqual({"README.md", "docs/reference/commands.md", "docs/third-party.md", "licenses/libssh-dev"},
+        self.assertLessEqual({"README.md", "docs/reference/commands.md", "docs/reference/third-party.md",
+                              "licenses/libssh-dev"},
                              files_below(self.usr / "share/doc/clusterctl"))
         for shell, path in (("bash", "bash-completion/completions/clusterctl"),
                             ("zsh", "zsh/vendor-completions/_clusterctl"),

@@ -1,4 +1,4 @@
-"""Runs every `sh` block of docs/ci.md and its GitHub workflow, exactly as they are printed."""
+"""Runs every `sh` block of docs/ci.md and the GitHub workflow of examples/ci, exactly as they are printed."""
 
 import hashlib
 import os
@@ -27,7 +27,7 @@ class Pipeline(unittest.TestCase):
 
     def run_workflow(self, top, version, variables, secrets):
         """Each job starts in an empty directory, without clusterctl."""
-        workflow = yaml.safe_load(re.search(r"```yaml\n(on:.*?)```", Path(TOP, "docs/ci.md").read_text(), re.S)[1])
+        workflow = yaml.safe_load(Path(TOP, "examples/ci/github.yml").read_text())
         artifacts = {}
         for name, job in workflow["jobs"].items():
             (home := top / name).mkdir(parents=True)

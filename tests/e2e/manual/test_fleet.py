@@ -78,12 +78,6 @@ class PageTest(unittest.TestCase):
         self.assertLessEqual(PAGE.count("\n"), other.count("\n"))
         self.assertLessEqual(len(PAGE.encode()), len(other.encode()))
 
-    def test_the_example_of_the_readme_is_an_excerpt(self):
-        example = sections_of(Path(TOP, "README.md").read_text())["An example"]
-        lines = {line for _, block in blocks_of(example) for line in block.splitlines() if not line.startswith("#")}
-        self.assertIn("service: quotes", lines)
-        self.assertEqual(lines - set(PAGE.splitlines()), set())
-
     def test_its_inventory_is_valid(self):
         machine = Machine(Path(self.enterContext(tempfile.TemporaryDirectory()))).with_clusterctl()
         for language, block in blocks_of(PAGE):

@@ -22,7 +22,7 @@ class RecipeCase(NetworkCase):
         path.chmod(0o755)
 
     def start_blocks(self, page, heading, without=""):
-        script = "".join(text for language, text in read_sections(f"docs/recipes/{page}")[heading] if language == "sh")
+        script = "".join(text for language, text in read_sections(f"docs/{page}")[heading] if language == "sh")
         script = script.replace(without, "")
         for host in 1, 2, 3:
             script = script.replace(f"203.0.113.1{host}", self.c.bed.addr(host))
@@ -45,7 +45,7 @@ class RecipeCase(NetworkCase):
 
 class PublicAddressesTest(RecipeCase):
     def follow(self, heading, without="", check=0):
-        self.assertEqual(self.start_blocks("public-addresses.md", heading, without).wait(300), check,
+        self.assertEqual(self.start_blocks("networks.md", heading, without).wait(300), check,
                          self.output.read_text())
 
     def test_hosts_come_and_go_and_the_others_stay_connected(self):
@@ -98,7 +98,7 @@ class PatchAndRebootTest(RecipeCase):
             self.install(host, "apt-get", 'echo "$*" >>/var/log/apt')
             self.install(host, "systemd-run", "touch /var/reboot")
 
-        play = self.start_blocks("patch-and-reboot.md", "")
+        play = self.start_blocks("playbooks.md", "Patch and reboot")
         self.addCleanup(play.kill)
         for host in 1, 2, 3:
             wait_for(lambda: play.poll() is not None or self.output.read_text().count("the host has booted") >= host

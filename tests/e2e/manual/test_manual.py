@@ -17,7 +17,7 @@ from manual_sections import read_sections
 HOSTS = ["host1", "host2", "host3"]
 
 
-class ManualTest(SharedCluster):
+class Reader(SharedCluster):
     """The reader has an empty directory, clusterctl in PATH, and an ssh_config that names the hosts."""
 
     def setUp(self):
@@ -53,7 +53,9 @@ class ManualTest(SharedCluster):
                 output += self.shell(text)
             elif language == "yaml":
                 self.assertRegex(text, r"\A# inventory/\S+\n")
-                (self.work / text.split()[1]).write_text(text)
+                path = self.work / text.split()[1]
+                path.parent.mkdir(parents=True, exist_ok=True)
+                path.write_text(text)
             else:
                 self.assertIn(text, output)
         return output
@@ -61,15 +63,33 @@ class ManualTest(SharedCluster):
     def remaining(self):
         return [heading for heading, blocks in self.sections.items() if "sh" in dict(blocks)]
 
+
+class FirstScreenTest(Reader):
+    """It has its own hosts, because the README's inventory takes the default root."""
+
+    def test_the_readers_own_program(self):
+        program = self.work / "build/bin/web"
+        program.parent.mkdir(parents=True)
+        program.write_text('#!/bin/sh\nexec python3 -m http.server "$PORT"\n')
+        program.chmod(0o755)
+        heading = "Run your own program"
+        self.sections = {heading: read_sections("README.md")[heading]}
+        self.follow(heading)
+        self.assertEqual(self.instances("host", "version", "state"), [("host1", "1.0.0", "ready")])
+        [endpoint] = self.query("resolve web")["endpoints"]
+        self.shell(f"curl -fsS --noproxy '*' http://{endpoint['address']}:{endpoint['ports']['main']}/")
+
+
+class ManualTest(Reader):
     def test_sample(self):
-        heading = "A sample without root"
+        heading = "A sample"
         self.sections = {heading: read_sections("docs/install.md")[heading]}
         self.follow(heading)
         self.assertEqual(self.instances("host", "version", "state"), [("host1", "1.0.0", "ready")])
         wait_for(lambda: "Hello from host1" in self.shell("clusterctl logs hello"), what="the greeting")
         self.assertTrue(self.query("plan")["empty"])
 
-    def test_readme_first_screen(self):
+    def test_readme_sudoku(self):
         """Its output must match, apart from the numbers."""
         (self.work / "build").mkdir()
         (self.work / "build/debug").symlink_to(Path(BUILD_DIR).resolve())
@@ -77,7 +97,7 @@ class ManualTest(SharedCluster):
         shutil.copytree(Path(TOP, "examples/sudoku/inventory"), self.work / "inventory")
         steps = dict(read_sections("examples/sudoku/README.md")["Deploying"])["sh"]
         self.shell(f"{steps.rstrip()} 2>&1")  # only the last command may warn
-        [(_, screen)] = read_sections("README.md")[""]
+        [(_, screen)] = read_sections("README.md")["On a fleet"]
         numbers = re.compile(r"[\d.]+ m?s|\d{5}")
         for command, *lines in map(str.splitlines, screen.replace("...\n", "").split("$ ")[1:]):
             output = numbers.sub("N", self.shell(f"{command} 2>&1"))

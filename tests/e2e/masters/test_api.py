@@ -121,7 +121,7 @@ class Api(SharedCluster):
         self.assertIn("a line on stderr", instance["last_exit"]["last_lines"])
 
     def test_changes_run_as_operations(self):
-        [script] = re.findall(r"```sh\n(#!/bin/sh\n.*?)```", read(TOP, "docs", "api.md"), re.S)
+        [script] = re.findall(r"```sh\n(#!/bin/sh\n.*?)```", read(TOP, "docs/reference/api.md"), re.S)
 
         def deploy(version):
             return subprocess.run(["sh", "-c", script, "deploy.sh", "status", version], capture_output=True, text=True,
@@ -248,7 +248,7 @@ class Api(SharedCluster):
         served = set(re.findall(r"^# TYPE (\w+)", text, re.M))
         examples = read(MONITORING, "alerts.yml") + json.dumps(json.loads(read(MONITORING, "grafana.json")))
         self.assertLessEqual(set(re.findall(r"clusterctl_(?!job_|route_|problem\b)\w+", examples)), served)
-        documented = {"clusterctl_" + name for name in re.findall(r"`(\w+)`", read(TOP, "docs", "metrics.md"))}
+        documented = {"clusterctl_" + name for name in re.findall(r"`(\w+)`", read(TOP, "docs/reference/metrics.md"))}
         self.assertLessEqual(served, documented)
 
 
