@@ -16,7 +16,7 @@ MAY_HAVE_EFFECTS = "ops/effects/effects ops/state/records"  # the latter defines
 # A list of modules is a string of shell patterns. Each pattern must match a module.
 DECISIONS = "ops/change/decide*"
 PURE = """ops/plan/* ops/serving/* ops/advice/* ops/core/snapshot* ops/core/lost_instances ops/backup/restore_plan
-          ops/checkout/release_order ops/checkout/settings_marks ops/data/storage_warnings ops/doctor/trouble
+          ops/state/release_order ops/checkout/settings_marks ops/data/storage_warnings ops/doctor/trouble
           ops/doctor/core_dump_command ops/doctor/remedies_host ops/ingress/answer_verdict ops/placement/host_load
           ops/placement/scaling ops/ports/exposure ops/ports/firewall_advice ops/ports/port_hint
           ops/runs/work_in_progress ops/serving_checks/lapse_verdict"""

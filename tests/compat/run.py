@@ -138,7 +138,8 @@ class Upgrade:
         c.release("socket", "1")
         c.release("ticker", "1", {"bin/ticker": TICKER})
         c.idle_service("stopped", "{hosts: [host3]}")
-        for line in ("deploy web 1", "deploy web 2", "deploy socket 1", "deploy ticker 1", "deploy stopped 1", "stop stopped"):
+        for line in ("deploy web 1", "deploy web 2", "deploy socket 1", "deploy ticker 1", "deploy stopped 1",
+                     "stop stopped"):
             self.run("old", line)
         if self.has_masters:
             c.idle_service("movable", "{group: all, count: 1}", "user: root\nfailover: {after: 4s}\n")
@@ -272,7 +273,8 @@ def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--build", required=True, type=pathlib.Path, help="build directory of the current source")
     parser.add_argument("--old", type=pathlib.Path, action="append", default=[],
-                        help="build directory of a released commit; repeatable (default: build " + ", ".join(UPGRADED) + ")")
+                        help="build directory of a released commit; repeatable "
+                             f"(default: build {', '.join(UPGRADED)})")
     options = parser.parse_args()
     for directory in (options.build, *options.old):
         if not (directory / "clusterctl").exists():

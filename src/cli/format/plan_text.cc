@@ -88,7 +88,13 @@ struct StepPhrases : StepWords {
   std::string operator()(const StopStep&) const { return "stop the old ones"; }
 };
 
+// Only what the shim reads changes, so the process is not told.
+bool isUpdate(const PlannedChange& change) {
+  return change.kind == ChangeKind::kReload && change.files.empty();
+}
+
 std::string actionText(const PlanInput& input, const PlannedChange& change) {
+  if (isUpdate(change)) return "update, without a restart";
   if (change.kind == ChangeKind::kRemove) return "stop and remove";
   if (change.kind == ChangeKind::kStray) return "stop and remove version " + change.version.str();
   const bool keeps_version = std::ranges::any_of(input.observed, [&](const ObservedInstance& one) {
@@ -282,13 +288,16 @@ std::string countsText(const std::vector<PlannedChange>& changes) {
       {ChangeKind::kReload, "reload"}, {ChangeKind::kMove, "move"},
       {ChangeKind::kRemove, "remove"}, {ChangeKind::kStray, "clean up"}};
   std::string text;
-  for (const auto& [kind, verb] : kKinds) {
-    size_t count = 0;
-    for (const PlannedChange& change : changes) count += change.kind == kind ? 1 : 0;
-    if (count == 0) continue;
+  const auto add = [&](const char* verb, const auto& matches) {
+    const auto count = static_cast<size_t>(std::ranges::count_if(changes, matches));
+    if (count == 0) return;
     text += text.empty() ? counted(count, "instance") : fmt::format(", {}", count);
     text += fmt::format(" to {}", verb);
-  }
+  };
+  for (const auto& one : kKinds)
+    add(one.second,
+        [&](const auto& change) { return change.kind == one.first && !isUpdate(change); });
+  add("update", isUpdate);
   return text.empty() ? "nothing to do" : text;
 }
 

@@ -9,6 +9,7 @@
 #include "model/config/spec.h"
 #include "ops/core/lost_instances.h"
 #include "ops/state/operator_state.h"
+#include "ops/state/release_order.h"
 
 namespace cctl::ops {
 namespace {
@@ -264,8 +265,11 @@ Remedies forFinishedRollback(const ServiceFacts& facts) {
                                       {{"version", left->version}})
                         : remedyByApi(facts, Aim::kRepair, "Go forward again", "rollback",
                                       {{"change", last.id}}));
+  // A rollback puts its target first in `good`, so only version numbers show what came before it.
+  Desired running;
+  running.version = desired.version;
   const auto older = std::ranges::find_if(desired.good, [&](const GoodSpec& one) {
-    return one.version != desired.version &&
+    return isOlderRelease(one.version, std::nullopt, running, {}) &&
            (left == desired.good.end() || one.version != left->version);
   });
   if (older != desired.good.end())

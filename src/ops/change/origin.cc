@@ -8,9 +8,9 @@
 #include "ops/change/other_commit.h"
 #include "ops/checkout/inventory_commit.h"
 #include "ops/checkout/job_settings.h"
-#include "ops/checkout/release_order.h"
 #include "ops/core/observe.h"
 #include "ops/state/history.h"
+#include "ops/state/release_order.h"
 
 namespace cctl::ops {
 namespace {

@@ -523,8 +523,8 @@ Result<ChangesOfOthers> findReplacedSecrets(Operation& operation, const ServiceN
   const SecretSources sources = neededSecrets(operation.inventory(), *manifest);
   for (const auto& [name, known] : outdated) {
     const bool is_shared = sources.contains(name) && isFromEnvironment(sources.at(name));
-    if (!known.isByPerson(operation.identity) &&
-        !(is_shared && known.isByPipeline(operation.identity)))
+    // A person's own shell may hold the old value, and git cannot show that.
+    if (!is_shared || !known.isByPipeline(operation.identity))
       changes[name] = changeText(name, known);
   }
   return changes;

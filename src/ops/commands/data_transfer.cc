@@ -306,8 +306,8 @@ Result<DataOutcome> exportData(Operation& operation, const DataRequest& request)
                              "one after the other while they change");
   } else if (!disk.unwritable.empty()) {
     return fail(Code::kRefused,
-                "{0} was not exported, because its disk on {1} could not record a pause: {2}; run "
-                "'clusterctl stop {0}', and export it with --live, which writes nothing",
+                "{0} was not exported, because its disk on {1} could not record a pause: {2}; "
+                "export it with --live, which writes nothing",
                 request.id, where.host, disk.unwritable);
   } else {
     CCTL_CHECK(transferLocked(operation, request, Direction::kExport, transfer, outcome));

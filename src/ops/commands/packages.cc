@@ -53,7 +53,7 @@ release::Requirement packagedProgram(const char* name, const char* package) {
 }
 
 std::vector<release::Requirement> packagesOf(const Inventory& inventory, const Manifest& manifest,
-                                             PackageWish wish) {
+                                             const Host& host, PackageWish wish) {
   std::vector<release::Requirement> needs;
   if (manifest.container) needs = release::containerRequirements(*manifest.container);
   std::erase_if(needs, [](const release::Requirement& one) { return one.package.empty(); });
@@ -62,7 +62,8 @@ std::vector<release::Requirement> packagesOf(const Inventory& inventory, const M
   if (manifest.backup) needs.push_back(packagedProgram("restic", "restic"));
   if (wish == PackageWish::kAlsoUseful && manifest.backup && manifest.backup->dump.empty())
     needs.push_back(packagedProgram("sqlite3", "sqlite3"));
-  if (manifest.hasAutoAccount() && !manifest.has_default_user)
+  const bool has_root_shim = host.ssh.user == "root" || host.ssh.become == Become::kSudo;
+  if (manifest.hasAutoAccount() && (!manifest.has_default_user || has_root_shim))
     needs.push_back(packagedProgram("useradd", "passwd"));
   return needs;
 }
@@ -84,7 +85,8 @@ Result<MissingPackages> findMissingPackages(HostPool& hosts, const HostName& hos
   const Inventory& inventory = hosts.inventory();
   std::multimap<ServiceName, release::Requirement> needs;
   for (const auto& [name, manifest] : inventory.services)
-    for (release::Requirement& one : packagesOf(inventory, manifest, wish))
+    for (release::Requirement& one :
+         packagesOf(inventory, manifest, inventory.hosts.at(host), wish))
       if (std::ranges::count(eligibleHosts(inventory, manifest), host) > 0)
         needs.emplace(name, std::move(one));
   MissingPackages missing;

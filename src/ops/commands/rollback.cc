@@ -419,6 +419,7 @@ Result<std::vector<WantedService>> chooseSharedInputs(const Inventory* first, Op
 // Under the lock: it would make the same choice again.
 Result<void> checkStillDue(const Earlier& earlier, const std::string& change,
                            const std::string& target, const Planned& planned) {
+  if (planned.snapshot.desired.revision == earlier.desired.revision) return {};
   Earlier stands = earlier;
   stands.desired = planned.snapshot.desired;
   readOpenChange(stands, !change.empty());

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "ops/plan/first_batch.h"
 #include "ops/plan/targets.h"
 
 namespace cctl::ops {
@@ -197,6 +198,22 @@ void commitSkips(const Planned& planned, const PlanOutcome& outcome, Desired& de
   replaced.resize(desired.left_on.empty() ? 0 : std::min(replaced.size(), kMostGood));
 }
 
+// Whether the rollout has replaced a fix whose watch had ended early, but which had then lasted.
+bool replacesLastingFix(const Planned& planned) {
+  const Snapshot& before = planned.snapshot;
+  const auto has_lasted = [&](const auto& placed) {
+    const HostName host(placed.second);
+    const protocol::InstanceStatus* one = before.current(host, placed.first);
+    return one != nullptr && one->spec_digest == before.desired.spec_digest &&
+           one->state == protocol::InstanceState::kReady && one->restarts == 0 &&
+           before.hosts.at(host).now - one->since >= watchOfRecovery(planned.intent.manifest());
+  };
+  return !planned.intent.isRollback() && isUnprovenFix(before.desired) &&
+         planned.intent.setting.digest() != before.desired.spec_digest &&
+         !before.desired.placement.empty() &&
+         std::ranges::all_of(before.desired.placement, has_lasted);
+}
+
 void commitRollout(const Planned& planned, const PlanOutcome& outcome, WallTime now,
                    Desired& desired) {
   const auto was_asked = [&](const HostName& host) {
@@ -214,6 +231,8 @@ void commitRollout(const Planned& planned, const PlanOutcome& outcome, WallTime 
     commitSkips(planned, outcome, desired);
     commitTargets(planned, outcome, desired);
     commitMarks(planned, desired);
+    if (const Desired& before = planned.snapshot.desired; replacesLastingFix(planned))
+      recordGood(desired, {before.version, before.spec_digest, now});
     if (provesSpec(planned, outcome) &&
         (planned.intent.isRollback() || planned.watchAfterCommit() == Millis(0)))
       recordGood(desired, {desired.version, desired.spec_digest, now});

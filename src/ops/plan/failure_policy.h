@@ -20,13 +20,20 @@
 //   (1) --no-rollback: stop.  (2) --skip-unreachable: any.  (3) --skip-unreachable: skip, unless
 //   the host refuses the release or fails `check`.
 //
+// The column of hosts counts those that are lost during the plan. If more than max_unreachable
+// are unreachable before it, a deploy, rollback or restart is refused (exit 4) until it gets
+// --skip-unreachable, also in a recovery. Hosts that the plan does not change never count.
+// A drain has one plan for each service, and exits 5 if only some of them fail. A failover has one
+// for each instance, and then tries another host.
+//
 // Within the budget, a failed instance is rolled back alone, and the command exits 2, or 4 for a
 // lost host. *Undo* rolls every batch back (exit 3), but keeps an instance that was down and serves
 // now, and the last that serves (exit 5). After Ctrl-C, it covers only the current batch, unless
-// the row says "all". *Stop* finishes the current batch, and keeps the earlier ones.
-// An *unfit* host answers, but fails the push or `check`, or has a full disk. Its instances stay as
-// they are, and count as failed. A *supervised* plan watches what it has started, waits for peers,
-// and lets dependent services object.
+// the row says "all". *Stop* finishes the current batch, and keeps the earlier ones (exit 2, or 5
+// for --no-rollback). An *unfit* host answers, but fails the push or `check`, or has a full disk.
+// Its instances stay as they are, and are reported as failed (exit 2), outside the budget. A
+// *supervised* plan watches what it has started, waits for peers, and lets dependent services
+// object.
 //
 // No plan leaves an instance withdrawn only because it cannot reach its host. If the old process
 // still accepts connections and the leader does not call the host down, it is published again.

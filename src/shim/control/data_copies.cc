@@ -58,7 +58,7 @@ Result<protocol::DataInfo> inspectDataCopy(const std::string& root,
   addRoomForCopy(root, request.instance, to, info);
   const StorageRecord record = readStorageRecord(root, request.instance);
   info.is_noted = record.stateful;
-  info.unwritable = whyUnwritable(paths::instanceDir(root, service, index));
+  info.unwritable = whyBroken(paths::instanceDir(root, service, index));
   const std::string data = withoutLinks(paths::dataDir(root, service, index));
   info.is_read_only = isOnReadOnlyDisk(data) && mountsBelow(readMountTable(), data).empty();
   info.is_unknown = record.backup.epoch == 0 && record.imported.empty();

@@ -7,6 +7,7 @@
 #include <csignal>
 #include <set>
 
+#include "base/append.h"
 #include "base/split.h"
 #include "shim/decide/reports.h"
 #include "shim/launch/tool_plans.h"
@@ -44,11 +45,16 @@ void tieToThisProcess(const PipeEnds& tether, int group) {
 }
 
 // Kills the session that a command leads, because programs such as `timeout` make a process group
-// of their own. The command must not be reaped yet, so that its number is nobody else's.
+// of their own, and its descendants, because `su` makes a session. The command must not be reaped
+// yet, so that its number is nobody else's.
 void killSession(int leader) {
   constexpr int kMostPasses = 10;  // a process may fork during a pass
   if (leader <= 0) return;
+  std::vector<int> family{leader};
+  for (size_t i = 0; i < family.size(); ++i)
+    appendTo(family, childrenOf(family[i]).value_or(std::vector<int>()));
   signalOwnGroup(leader, SIGKILL);
+  for (size_t i = 1; i < family.size(); ++i) ::kill(family[i], SIGKILL);
   std::set<int> killed = {leader};
   for (int pass = 0; pass < kMostPasses; ++pass) {
     const size_t before = killed.size();

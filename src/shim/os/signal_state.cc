@@ -2,6 +2,7 @@
 
 #include <sys/syscall.h>
 
+#include <csignal>
 #include <cstdint>
 #include <cstdlib>
 #include <string>
@@ -59,7 +60,9 @@ bool handlesSignal(int pid, int signal) {
 
 bool defersSignal(int pid, int signal) {
   const auto status = readFile(fmt::format("/proc/{}/status", pid));
-  return status && status->find("\nState:\tZ") == std::string::npos &&
+  // After TERM, PostgreSQL refuses new clients and waits for the idle ones, and saves nothing.
+  if (!status || (signal == SIGTERM && status->starts_with("Name:\tpostgres\n"))) return false;
+  return status->find("\nState:\tZ") == std::string::npos &&
          !maskHasSignal(*status, "SigIgn", signal) && handlesSignal(pid, signal);
 }
 

@@ -18,13 +18,18 @@ int tryWrite(const std::string& dir) {
   return file && ::write(file.get(), "x", 1) == 1 ? 0 : errno;
 }
 
+bool isOfBrokenDisk(int error) { return error == EROFS || error == EIO || error == EUCLEAN; }
+
 }  // namespace
 
 std::string whyUnwritable(const std::string& dir) {
   const int error = tryWrite(dir);
-  const bool is_of_disk =
-      error == EROFS || error == EIO || error == ENOSPC || error == EDQUOT || error == EUCLEAN;
-  return is_of_disk ? std::strerror(error) : "";
+  return isOfBrokenDisk(error) || error == ENOSPC || error == EDQUOT ? std::strerror(error) : "";
+}
+
+std::string whyBroken(const std::string& dir) {
+  const int error = tryWrite(dir);
+  return isOfBrokenDisk(error) ? std::strerror(error) : "";
 }
 
 // After an error, ext4 refuses writes without a change of the mount's flags.

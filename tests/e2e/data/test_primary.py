@@ -75,7 +75,7 @@ class ClientsTest(Group):
     def test_links_routes_tunnels_and_commands_follow_the_primary(self):
         c = self.set_up()
         c.append("cluster.yaml", "ingress: {hosts: host1}\n")
-        self.describe(route={"host": "db.example.com"}, hooks={"post_deploy": ["touch", "/opt/hook"]})
+        self.describe(user="root", route={"host": "db.example.com"}, hooks={"post_deploy": ["touch", "/opt/hook"]})
         c.run("deploy", "clusterctl-ingress")
         c.run("deploy", "db")
         link = self.deploy_client()
@@ -160,7 +160,7 @@ class ClientsTest(Group):
 class BackupsTest(Group):
     def setUp(self):
         self.set_up()
-        self.describe(backup={"dump": ["cat", "/opt/rows"], "schedule": "@yearly", "load": [
+        self.describe(user="root", backup={"dump": ["cat", "/opt/rows"], "schedule": "@yearly", "load": [
             "sh", "-c", "! rm /opt/declines || exit 75; cat >/opt/rows; "
                         "test ! -e /opt/hangs || sleep 999; ! rm /opt/fails"]})
         self.c.text("deploy", "db")

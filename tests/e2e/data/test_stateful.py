@@ -110,11 +110,14 @@ class MoveTest(RedisCluster):
         self.redis("slow", more="stateful: true\nstop: {signal: HUP, grace: 100ms}\n")
         self.assertIn("may not have saved its data", self.c.run("deploy", "slow", "--force").stderr)
 
-    def test_a_service_without_the_key_is_warned(self):
+    def test_a_service_without_the_key_is_known_by_its_first_file(self):
         c = self.c
         self.redis("cache", more="")
-        self.assertIn("which the old and the new process share", c.run("deploy", "cache", "--force").stderr)
-        self.assertIn("stay behind on host1", c.run("migrate", "cache/0", "--to", "host2").stderr)
+        self.assertIn("further upgrades stop it first", c.run("deploy", "cache", "--force").stderr)
+        self.ask("cache", "set", "kept", "yes")
+        c.run("deploy", "cache", "--force")
+        self.assertEqual(self.ask("cache", "get", "kept"), (1, "yes"))
+        self.assertIn("stateful: true", c.run("migrate", "cache/0", "--to", "host2", check=77).stderr)
 
 
 class InterruptedMoveTest(RedisCluster):

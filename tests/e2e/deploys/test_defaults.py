@@ -50,6 +50,30 @@ class ShortManifests(SharedCluster):
         [log] = pathlib.Path(self.c.live_path(1, "services/shop/instances/0/log")).glob("current*")
         self.assertEqual(log.stat().st_mode & 0o777, 0o640)
 
+    def test_a_root_service_keeps_the_group_that_it_has_given_a_private_file(self):
+        self.short("server", "user: root\n", {**IDLE, ".env": "KEY=1\n"})
+        self.c.run("deploy", "server", "1")
+        path = "/opt/clusterctl/services/server/1/.env"
+        self.assertEqual(self.c.bed.exec(1, f"stat -c %a:%G {path} && chgrp daemon {path}").stdout, "440:root\n")
+        self.c.run("deploy", "server", "1", "--force")
+        self.assertEqual(self.c.bed.exec(1, f"stat -c %a:%G {path}").stdout, "440:daemon\n")
+
+    def test_postgres_gets_no_longer_grace_for_waiting_on_its_clients(self):
+        self.short("db", "stateful: true\n", {"bin/run": "#!/bin/sh\nprintf postgres >/proc/$$/comm\ntrap : TERM\n"
+                                                        "while :; do sleep 0.1; done\n"})
+        self.c.append("services/db.yaml", "health: {ready: {exec: [pgrep, -x, postgres]}}\n")
+        self.c.run("deploy", "db", "1")
+        self.c.run("stop", "db", "--yes")
+        self.assertIn("still running after 10s: killed", self.c.run("events", "db").stdout)
+
+    def test_an_old_shell_does_not_bring_back_a_secret_that_its_user_has_replaced(self):
+        self.short("keyed", "env: {KEY: '{{secret.password}}'}\n")
+        for value in "leaked-value", "fresh-value", "leaked-value":
+            self.c.write("password", value)
+            self.c.run("deploy", "keyed", "1")
+        pid = self.pids("keyed")["keyed/0"]
+        self.assertIn("KEY=fresh-value\0", self.c.bed.exec(1, f"cat /proc/{pid}/environ").stdout)
+
     def test_an_instance_is_ready_once_it_listens_and_a_check_changes_in_place(self):
         self.short("late", "ports: {main: auto}\n", {"bin/run": LISTENER})
         self.c.bed.exec(1, "touch /etc/not-yet")
@@ -61,6 +85,7 @@ class ShortManifests(SharedCluster):
 
         before = self.pids("late")
         self.c.append("services/late.yaml", "health: {live: {tcp: main}}\nstop: {grace: 1s}\nlogs: {keep: 2}\n")
+        self.assertIn("1 instance to update", self.c.run("plan", "late").stdout)
         self.c.run("apply", "late")
         self.assertTrue(self.c.json("plan", "late")["empty"])
         self.c.edit("late", "{tcp: main}", "{exec: [/bin/false]}")
@@ -89,7 +114,8 @@ class ShortManifests(SharedCluster):
 
     def test_a_client_that_lists_endpoints_follows_an_upgrade(self):
         self.short("store", "ports: {main: auto}\n", {"bin/run": LISTENER}, "12")
-        self.short("reader", "depends_on: [store]\nenv: {STORE: '{{#services.store}}{{port.main}}{{/services.store}}'}\n")
+        self.short("reader", "depends_on: [store]\n"
+                             "env: {STORE: '{{#services.store}}{{port.main}}{{/services.store}}'}\n")
         self.c.run("deploy", "store", "1")
         self.c.run("deploy", "reader", "1")
         self.c.run("deploy", "store", "2")
@@ -132,8 +158,8 @@ class ShortManifests(SharedCluster):
 
     def test_a_clone_that_is_behind_undoes_nothing_under_the_same_login(self):
         def git(directory, *words):
-            subprocess.run(["git", "-C", directory, "-c", "user.name=test", "-c", "user.email=test@example.com", *words],
-                           check=True, capture_output=True)
+            subprocess.run(["git", "-C", directory, "-c", "user.name=test", "-c", "user.email=test@example.com",
+                            *words], check=True, capture_output=True)
 
         self.short("team", "env: {MODE: old}\n")
         own, other = (pathlib.Path(self.c.directory, name) for name in ("own", "other"))
@@ -194,7 +220,8 @@ class ShortInventories(unittest.TestCase):
         with Cluster(2, containers=True) as c:
             text = pathlib.Path(c.inventory, "cluster.yaml").read_text()
             for i in 1, 2:
-                c.bed.exec(i, f"ip addr add 203.0.113.{i}/24 dev $(ip -o -4 addr show to {c.bed.addr(i)} | cut -d' ' -f2)")
+                device = f"$(ip -o -4 addr show to {c.bed.addr(i)} | cut -d' ' -f2)"
+                c.bed.exec(i, f"ip addr add 203.0.113.{i}/24 dev {device}")
             write_hosts(1)
             c.manifest("db", "service: db\nplace: {hosts: [host1]}\nimage: true\nstateful: true\nports: {main: 6379}\n"
                              "volumes: {data: /data}\nupgrade: {observe: 0s}\n")

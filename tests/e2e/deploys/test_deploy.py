@@ -141,7 +141,7 @@ class DeployTest(Scenarios):
         pids = self.pids("disabled")
         os.chmod(self.c.root_path(1, "services/disabled/1.0.0/bin/server"), 0o444)
         for command, code in (["verify", "disabled"], 77), (["restart", "disabled"], 2):
-            self.assertIn("bin/server: permissions are 0444, 0555 installed", self.c.run(*command, check=code).stdout)
+            self.assertIn("bin/server: permissions are 0444, which is less", self.c.run(*command, check=code).stdout)
         self.assertEqual(self.pids("disabled"), pids)
         self.c.run("deploy", "disabled", "1.0.0")
         self.c.run("restart", "disabled")

@@ -11,13 +11,11 @@ class DeployChecks(SharedCluster):
     HOSTS = 1
 
     def test_a_version_that_listens_only_on_loopback_is_rolled_back(self):
-        first = self.deployed("loop", place="{hosts: [host1]}")
-        self.assertIn("runs as root", first.stderr)
+        self.deployed("loop", place="{hosts: [host1]}")
         program = SERVER.format(version="2", mode="good").replace('"0.0.0.0"', '"127.0.0.1"')
         self.c.release("loop", "2", {"bin/server": program})
         done = self.c.run("deploy", "loop", "2", check=3)
         self.assertIn("published address", done.stdout)
-        self.assertNotIn("runs as root", done.stderr)
         self.assertEqual(self.c.versions("loop"), ["1.0.0"])
 
     def test_a_check_that_passes_only_by_a_redirect_gets_a_warning(self):

@@ -49,7 +49,7 @@ class Deploys(SharedCluster):
         ports = ", ".join(f"{'p' * 30}{i:02}: auto" for i in range(64))
         c.manifest("many", f"service: many\nplace: {{hosts: [host1], per_host: 110}}\nrun: [bin/run]\n"
                            f"ports: {{{ports}}}\nupgrade: {{batch: 110}}\n"
-                           "restart: {policy: never}\n")
+                           "restart: {policy: never}\nhealth: {ready: off}\n")
         c.release("many", "1", {"bin/run": "#!/bin/sh\nexec sleep 100000\n"})
         c.run("deploy", "many", "1", timeout=600)
         self.assertEqual(c.json("registry", "show", "endpoints/many")["value"]["format"], 2)

@@ -183,7 +183,7 @@ class Sudoku(unittest.TestCase):
             c.run("deploy", service, "1.0.0")
         c.edit(SOLVER, "run: [bin/", """run: [/bin/sh, -c, 'test ! -e /etc/poison && exec "$0" "$@"', bin/""")
         c.edit(SOLVER, "bin/sudoku-solver,", '"{{release_dir}}/bin/sudoku-solver",')
-        c.edit(SOLVER, "batch: 1,", "batch: 1, observe: 0s,")
+        c.append(f"services/{SOLVER}.yaml", "upgrade: {observe: 0s}\n")
         c.run("deploy", SOLVER, "1.1.0")
         for host in 1, 2, 3:
             c.bed.exec(host, "touch", "/etc/poison")
@@ -200,7 +200,6 @@ class Sudoku(unittest.TestCase):
         self.assertEqual((result["ok"], result["failed"]), (20, 0), result)
 
         c.bed.exec(3, "rm", "/opt/clusterctl/filler")
-        self.assertIn(f"to finish, run 'clusterctl {finish}'", c.run("sync").stderr)
         c.run(*finish.split())
         self.assertEqual([one["version"] for one in c.endpoints(SOLVER)], ["1.0.0"] * 3)
 

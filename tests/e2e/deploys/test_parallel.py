@@ -22,6 +22,8 @@ MANIFEST = """
     env: {ROUND: "{{vars.round}}", MEET: "{{vars.meet}}"}
     health: {ready: {exec: [/usr/bin/test, -e, "ready-{{vars.round}}"]}, start_timeout: 60s}
     upgrade: {observe: 0s}
+    user: root
+    stateful: false
     """
 
 

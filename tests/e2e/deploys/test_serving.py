@@ -103,7 +103,7 @@ class LossBetweenBatches(unittest.TestCase):
             c.append("cluster.yaml", "groups: {solvers: [host2, host3], front: [host1]}\n")
             c.edit(SOLVER, "count: 3", "count: 2")
             c.edit(SOLVER, "{main: auto, admin: auto}", "{main: 9100, admin: 9101}")
-            c.edit(SOLVER, "order: start-first", "order: stop-first")
+            c.append(f"services/{SOLVER}.yaml", "upgrade: {order: stop-first}\n")
             sudoku_front.add_releases(c)
             for service in SOLVER, WEB:
                 c.run("deploy", service, "1.0.0")

@@ -270,7 +270,7 @@ class TwoOperators(TeamCase):
         colleague = self.checkout()
         with open(colleague / "services/fixed.yaml", "a") as file:
             file.write("env: {FIX: applied}\n")
-        self.service("slow", "health: {start_timeout: 3m, ready: {exec: [test, -e, /tmp/ready]}}\n")
+        self.service("slow", "env: {MODE: new}\nhealth: {start_timeout: 3m, ready: {exec: [test, -e, /tmp/ready]}}\n")
         slow = c.start("apply", "-y")
         wait_for(lambda: "slow" in c.run("lock", "show").stdout)
         self.assertIn("services/fixed.yaml", c.run("apply", "fixed", "-y", inventory=colleague).stderr)

@@ -40,7 +40,7 @@ class ZeroTest(SharedCluster):
         cls.c.edit(WEB, "per_host: 1", "count: 2")
         cls.manifests = {}
         for service in (SOLVER, WEB):
-            cls.c.edit(service, "order: start-first", "order: start-first, drain: 1s")
+            cls.c.append(f"services/{service}.yaml", "upgrade: {drain: 1s}\n")
             with open(f"{cls.c.inventory}/services/{service}.yaml") as file:
                 cls.manifests[service] = file.read()
         sudoku_front.add_releases(cls.c)

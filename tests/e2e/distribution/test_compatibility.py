@@ -261,7 +261,7 @@ class StoredData(unittest.TestCase):
             self.check_changes()
             masters = self.c.json("registry", "show", "masters")["value"]
             for keys in "keys", "ecdsa_keys":
-                self.assertEqual(sorted(masters[keys]), ["host1", "host2", "host3"])
+                self.assertEqual(sorted(masters[keys]), ["host1", "host2"])  # an install leaves out the drained host
             self.c.run("serve", "--uninstall")
             self.check_defaults_arrive_in_place("rates")
             self.assertEqual(states(), ["ready", "draining", "ready", "ready"])
@@ -285,7 +285,7 @@ class StoredData(unittest.TestCase):
             self.c.run("serve", "--uninstall")
             self.c.run("verify", "forum")
             self.c.run("sync", check=(0, 2))
-            self.assertEqual(self.c.versions("prices"), ["1", "1"])
+            self.assertEqual([one["version"] for one in self.c.endpoints("prices")], ["1", "1"])
             self.c.run("deploy", "clusterctl-consul")  # the recording lacks its executable
             self.assertEqual(self.c.instances("clusterctl-consul")["clusterctl-consul/0"]["state"], "ready")
 

@@ -19,7 +19,7 @@ env: {{TOKEN: {ENV_SECRET}}}
 vars: {{salt: {VAR_SECRET}}}
 secrets: [TOKEN, salt]
 config: [{{template: vault.conf, path: vault.conf, mode: "0600"}}]
-logs: {{mode: "0640"}}
+health: {{ready: off}}
 """
 
 # Prints its secrets, so that they also reach the log and the crash report.

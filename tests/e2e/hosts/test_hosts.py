@@ -245,6 +245,7 @@ class HostsTest(unittest.TestCase):
     def test_events_tell_who_ordered_a_start_that_was_refused_and_why(self):
         c = self.cluster(1)
         manifest = ("service: {0}\nplace: {{hosts: [host1]}}\nrun: [bin/server]\nports: {{main: {1}}}\n"
+                    "health: {{ready: off}}\n"
                     "restart: {{policy: always, backoff: 100ms..1s, limit: \"100 in 1m\"}}\n")
         for service, port in ("web", 8123), ("late", 8124):
             c.manifest(service, manifest.format(service, port))

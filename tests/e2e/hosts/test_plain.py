@@ -32,7 +32,8 @@ class PlainTest(unittest.TestCase):
 
     def test_the_life_of_a_service(self):
         c = self.cluster
-        c.web(place="{hosts: [host1, host2, host3]}")
+        # `auto` would create an account on this machine.
+        c.web(place="{hosts: [host1, host2, host3]}", more="user: root\n" if os.geteuid() == 0 else "")
         for version, mode in (("1.0.0", "good"), ("1.1.0", "good"), ("1.2.0", "crash")):
             c.release("web", version, mode=mode)
         c.run("deploy", "web", "1.0.0")

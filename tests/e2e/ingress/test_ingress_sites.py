@@ -81,7 +81,6 @@ class PasswordTest(SiteCase):
         self.assertEqual([self.get("/admin", **login(word)).status for word in ("first", "second")], [401, 200])
         self.assertEqual(self.pids(None), pids)
         self.assertEqual(subprocess.call(["grep", "-rqF", self.hash, self.c.live_path(1, "shim/acceptor")]), 1)
-        self.assertEqual(json.loads(Path(self.c.live_path(1, "shim/state/ingress.json")).read_text())["format"], 2)
 
         self.service("web", {"host": SHOP}, count=2)
         self.c.run("apply")

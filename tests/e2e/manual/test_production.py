@@ -42,12 +42,15 @@ class RootShimTest(NetworkCase):
         pids = self.pids()
         self.change_to_root()
         self.assertEqual((self.pids(), self.crontab()), (pids, ""))
+        self.assertIn("db runs as deploy: add `user: deploy`", c.run("plan", check=77).stderr)
+        for service in "db", "app":
+            c.edit(service, '"release"', '"user": "deploy", "release"')
         self.assertTrue(c.json("plan")["empty"])
         self.assertIn("has no release", c.run("verify", "-v").stdout)
 
         c.bed.exec(1, f"kill -9 {pids[1]}")
         wait_for(lambda: c.run("logs", "app").stdout.count("runs as deploy") == 2, what="the restart")
-        c.edit("db", '"release"', '"user": "auto", "release"')
+        c.edit("db", '"user": "deploy"', '"user": "auto"')
         c.edit("db", "5432", "5433")
         c.run("deploy", "db")
         self.assertEqual(c.run("run", "db", "--", "cat", "rows").stdout, "orders\n")

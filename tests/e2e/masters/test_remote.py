@@ -64,7 +64,7 @@ class ThroughMaster(SharedCluster):
         cls.c.append("cluster.yaml", "\nsign_off: {required: true, allowed_signers: allowed_signers}\n")
         for service in (*cls.SERVICES, "rooted"):
             cls.c.web(service, place="{hosts: [host1]}", start_timeout="5m",
-                      more="" if service == "rooted" else "user: nobody\n")
+                      more="user: root\n" if service == "rooted" else "user: nobody\n")
             cls.c.edit(service, "drain: 1s", "drain: 0s")
         cls.c.manifest("shop", SHOP)
         cls.c.run("bootstrap")

@@ -107,7 +107,7 @@ class FirewallTest(NetworkCase):
 
     def test_a_closed_port_is_a_problem_only_once_it_is_used(self):
         c = self.cluster(2)
-        self.service("db", 1, ["/bin/sleep", "9999"], ports={"main": 5432, "other": 5433})
+        self.service("db", 1, ["/bin/sleep", "9999"], ports={"main": 5432, "other": 5433}, health={"ready": "off"})
         self.service("app", 2, ["/bin/sleep", "9999"], env={"LINK": "{{connect.main.port}}"},
                      connect={port: {"service": "db", "port": port, "wait": "1s"} for port in ("main", "other")})
         self.drop(1, "tcp dport 5433")  # its trials take longer than those of the closed port

@@ -96,7 +96,7 @@ class WithMaster(FailureCase):
     def test_replicas_take_turns_to_restart_for_their_memory(self):
         c = self.c
         deploy(c, "cache", REPLICA,
-               self.REPLICAS + "health: {ready: {tcp: main}}\nrestart: {memory: {above: 40M, for: 1s}}")
+               self.REPLICAS + "user: root\nhealth: {ready: {tcp: main}}\nrestart: {memory: {above: 40M, for: 1s}}")
         master = self.master()
         for host in 1, 2:
             c.bed.exec(host, "touch", "/tmp/leak")

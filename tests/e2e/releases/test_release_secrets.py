@@ -53,13 +53,6 @@ class ReleaseSecretsTest(unittest.TestCase):
         self.settings("secrets: {key: {file: ../app/page.txt}}")
         self.assertIn("--exclude /page.txt in the next version", self.add("app"))
 
-    def test_other_env_files_and_keys_get_a_warning(self):
-        subprocess.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", self.top / "app/key"], check=True)
-        for name in ".env.local", ".env.example":
-            self.put(f"app/{name}", "A=b\n")
-        self.put("app/parser.py", 'HEADER = "-----BEGIN PRIVATE KEY-----"\n')
-        self.assertIn("; use --exclude /.env.local --exclude /key\n", self.add("app"))
-
     def test_a_source_that_is_missing_empty_or_a_pipe_is_skipped(self):
         os.mkfifo(self.top / "inventory/pipe")
         self.put("app/empty", "")

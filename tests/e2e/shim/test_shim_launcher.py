@@ -68,6 +68,11 @@ class OtherProcessGroups(LifecycleTest):
         self.error_of(self.order, "signal", signal=1, reload=True)
         self.await_its_end()
 
+    def test_a_reload_that_times_out_leaves_no_process_in_another_session(self):
+        self.run_script(IDLE, reload=command("setsid -w sh -c 'echo $$ >>left; exec sleep 1000'; true", timeout=3000))
+        self.error_of(self.order, "signal", signal=1, reload=True)
+        self.await_its_end()
+
 
 class Contract(LauncherTest):
     def check(self, **settings):

@@ -125,7 +125,7 @@ std::vector<MutantTrial> repairMutants() {
        {.ignores_refused_alerts = true},
        "with receivers; fail-receiver pagerduty down 900000; power-off host5; wait 60000; "
        "restart-master master1"},
-      {"page for an outage", {.pages_as_warnings = true}, "with receivers; power-off host1"},
+      {"page for an outage", {.pages_as_warnings = true}, "with receivers; power-off host5"},
       {"push endpoints", {{}, true}, "power-off host4"},
       {"recover",
        {{Wrong::kStaleLock, Wrong::kInterrupted, Wrong::kNotStarted, Wrong::kUnrecordedMove}},

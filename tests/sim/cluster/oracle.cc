@@ -3,6 +3,7 @@
 #include "model/config/spec.h"
 #include "ops/serving/serving.h"
 #include "serve/core/problems.h"
+#include "shim/decide/lifecycle.h"
 
 namespace cctl::opsim {
 namespace {
@@ -293,7 +294,9 @@ class ServiceCheck {
     const FakeHost& there = world_.hosts.at(host);
     const FakeGeneration* now = there.currentGeneration({service_, index});
     const bool can_run = see_.canRun(host, service_);
-    if (now != nullptr && now->state == protocol::InstanceState::kFailed)
+    const bool keeps_crashing = now != nullptr && now->life && now->life->state.retries_slowly &&
+                                now->state == protocol::InstanceState::kBackoff;
+    if (keeps_crashing || (now != nullptr && now->state == protocol::InstanceState::kFailed))
       return differs("given-up", index, host, "its shim gave up",
                      hasSpareHost(host) && servesSameSpec(*now) && !wasFailedOver(index));
     const bool is_stateful = service_ == "db" || service_ == "pg";

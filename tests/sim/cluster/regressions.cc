@@ -100,6 +100,8 @@ constexpr const char* kMustConverge[] = {
      "$ "
      "rollback web"),
     "$ retire db --outdated",
+    ("$ deploy web 2; wait 12000; $ deploy web 1 --stale-secrets --runner; fill host4; wait 12000; "
+     "$ retire web; wait 6000; compare rollback web"),
     ("with no-masters; $ migrate web/0 host5; wait 3700; kill-command; wait 12000; "
      "$ deploy web 1 --canary-only"),
     ("with shop; edit process; shutdown host5; $ retire web; wait 6000; "

@@ -49,9 +49,11 @@ void SendingChecks::placeInHistory(bool is_on_main, bool is_uncommitted, Command
   command.run = [=, this, run = command.run](ops::Operation& operation) {
     ops::GitCommit& own = operation.checkout->commit.value().value();
     own.uncommitted = is_uncommitted && !cluster_.mutant.hides_uncommitted;
-    for (const std::string& commit : commits_)
+    for (const std::string& commit : commits_) {
       operation.checkout->ancestors[commit] =
           is_on_main && main_commits_.contains(commit) && !cluster_.mutant.hides_ancestors;
+      operation.checkout->is_behind[commit] = false;  // each checkout is the tip of a branch
+    }
     commits_.insert(own.id);
     if (is_on_main) main_commits_.insert(own.id);
     Report report = run(operation);

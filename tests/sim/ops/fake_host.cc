@@ -21,6 +21,7 @@
 #include "protocol/shim_settings.h"
 #include "protocol/staging.h"
 #include "protocol/watch.h"
+#include "shim/decide/lifecycle.h"
 #include "sim/ops/fake_release.h"
 
 namespace cctl::opsim {
@@ -723,6 +724,8 @@ std::vector<InstanceStatus> FakeHost::statuses(const std::string& service) const
       status.current = current;
       status.wanted = generation.up;
       status.waits = current && !instance.held && (generation.waits || instance.in_handover);
+      status.crash_loop = generation.life && generation.life->state.retries_slowly &&
+                          !generation.life->state.atRest();
       status.pid = generation.pid;
       status.since = generation.since;
       status.ports = generation.ports;

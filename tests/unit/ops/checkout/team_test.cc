@@ -5,11 +5,11 @@
 
 #include "ops/artifacts/release_commands.h"
 #include "ops/checkout/digest_keys.h"
-#include "ops/checkout/release_order.h"
 #include "ops/queries/status_snapshots.h"
 #include "ops/state/cluster_release.h"
 #include "ops/state/lock.h"
 #include "ops/state/lock_queue.h"
+#include "ops/state/release_order.h"
 #include "ops/state/superseded.h"
 #include "ops/state/template_history.h"
 #include "protocol/runs.h"

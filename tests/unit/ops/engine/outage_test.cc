@@ -77,6 +77,33 @@ TEST_CASE(
   CHECK(liveAnswers(world) == Answers{"host1 1", "host2 1", "host3 1"});
 }
 
+TEST_CASE(
+    "outage: a hotfix whose watch was interrupted is a target of rollbacks once it has lasted") {
+  World world(3);
+  putReplicated(world, "{group: everywhere, count: 3}", "auto", "observe: 2s, ");
+  for (const char* version : {"1", "2"}) mustRun(world, deploy("svc", version));
+  crashEverywhere(world);
+  CHECK_FALSE(
+      run(world, deploy("svc", "3"), atStep("watch", [](Process& it) { it.interrupt(); })).done());
+  REQUIRE(world.desired("svc").good.front().version == "2");
+  world.now += Millis(60'000);
+  mustRun(world, deploy("svc", "4"));
+  mustRun(world, rollback("svc"));
+  CHECK(liveAnswers(world) == Answers{"host1 3", "host2 3", "host3 3"});
+}
+
+TEST_CASE("outage: the advice to go back further names no version that came later") {
+  World world = replicatedAtTwo();
+  for (const char* version : {"3", "4"}) {
+    mustRun(world, deploy("svc", version));
+    mustRun(world, rollback("svc"));
+  }
+  const Outcome again = run(world, rollback("svc"));
+  REQUIRE(again.error);
+  CHECK(again.error->message.find("rollback svc 1") != std::string::npos);
+  CHECK(again.error->message.find("rollback svc 3") == std::string::npos);
+}
+
 TEST_CASE("outage: a rollback gives up after two hosts on which the program has served before") {
   World world = replicatedAtTwo("auto", "", 4);
   std::set<std::string> tried;

@@ -1,4 +1,4 @@
-#include "ops/checkout/release_order.h"
+#include "ops/state/release_order.h"
 
 #include <algorithm>
 
