@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "ops/plan/first_batch.h"
+#include "model/plan/first_batch.h"
 #include "ops/plan/targets.h"
 
 namespace cctl::ops {
