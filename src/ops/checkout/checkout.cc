@@ -522,9 +522,11 @@ Result<ChangesOfOthers> findReplacedSecrets(Operation& operation, const ServiceN
   if (outdated.empty() || manifest == nullptr) return changes;
   const SecretSources sources = neededSecrets(operation.inventory(), *manifest);
   for (const auto& [name, known] : outdated) {
-    const bool is_shared = sources.contains(name) && isFromEnvironment(sources.at(name));
-    // A person's own shell may hold the old value, and git cannot show that.
-    if (!is_shared || !known.isByPipeline(operation.identity))
+    // Whoever has replaced it in a file or a vault has put it back on purpose. But their older
+    // shell still has the old value, whereas the jobs of a pipeline share their variables.
+    const bool is_of_shell = sources.contains(name) && isFromEnvironment(sources.at(name));
+    if (is_of_shell ? !known.isByPipeline(operation.identity)
+                    : !known.isByPerson(operation.identity))
       changes[name] = changeText(name, known);
   }
   return changes;

@@ -56,6 +56,7 @@ class ClientsTest(Group):
     def deploy_client(self):
         self.c.manifest("web", json.dumps({
             "service": "web", "release": "none", "place": {"hosts": ["host1"]}, "connect": {"db": "db"},
+            "user": "root",
             "hooks": {"pre_deploy": ["sh", "-c", "echo {{connect.db.port}} >/opt/port; "
                                                  "curl -s 127.0.0.1:{{connect.db.port}} >/opt/hook"]},
             "run": ["sleep", "9999"]}))

@@ -68,9 +68,10 @@ class ShortManifests(SharedCluster):
 
     def test_an_old_shell_does_not_bring_back_a_secret_that_its_user_has_replaced(self):
         self.short("keyed", "env: {KEY: '{{secret.password}}'}\n")
+        self.c.edit("keyed", "{file: password}", "{env: KEY}")
+        self.addCleanup(self.c.edit, "keyed", "{env: KEY}", "{file: password}")
         for value in "leaked-value", "fresh-value", "leaked-value":
-            self.c.write("password", value)
-            self.c.run("deploy", "keyed", "1")
+            self.c.execute(["env", f"KEY={value}", *self.c.command("deploy", "keyed", "1")], 180).check_returncode()
         pid = self.pids("keyed")["keyed/0"]
         self.assertIn("KEY=fresh-value\0", self.c.bed.exec(1, f"cat /proc/{pid}/environ").stdout)
 

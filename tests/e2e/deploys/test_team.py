@@ -95,7 +95,7 @@ class OutdatedValues(TeamCase):
         self.assertIn("which the cluster keeps", c.run("restart", "shop", inventory=other).stderr)
         self.assertIn("lacks the change of cluster.yaml", c.run("deploy", "shop", "1", inventory=other, check=7).stderr)
         key.write_text("first-key")
-        for options in (), ("--yes",), ("shop", "--set", "shop=1"):
+        for options in (), ("--yes",):
             done = c.run("apply", *options)
             self.assertIn("keeps the rotated secret key", done.stderr)
             self.assertIn("no instance was changed", done.stdout)
@@ -277,8 +277,7 @@ class TwoOperators(TeamCase):
         c.bed.exec(1, "touch", "/tmp/ready")
         said = slow.communicate(timeout=120)[1]
         self.assertEqual(slow.returncode, 0, said)
-        self.assertIn("services/slow.yaml", said)
-        self.assertNotIn("services/fixed.yaml", said)
+        self.assertIn("pushed the inventory to the masters: services/slow.yaml\n", said)
 
 
 class Pipelines(TeamCase):

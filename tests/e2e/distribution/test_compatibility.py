@@ -284,7 +284,8 @@ class StoredData(unittest.TestCase):
             self.check_changes()
             self.c.run("serve", "--uninstall")
             self.c.run("verify", "forum")
-            self.c.run("sync", check=(0, 2))
+            self.assertEqual([one["version"] for one in self.c.endpoints("prices")], ["1", "2"])
+            self.c.run("deploy", "prices", "1")
             self.assertEqual([one["version"] for one in self.c.endpoints("prices")], ["1", "1"])
             self.c.run("deploy", "clusterctl-consul")  # the recording lacks its executable
             self.assertEqual(self.c.instances("clusterctl-consul")["clusterctl-consul/0"]["state"], "ready")

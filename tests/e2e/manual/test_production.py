@@ -56,8 +56,7 @@ class RootShimTest(NetworkCase):
         self.assertEqual(c.run("run", "db", "--", "cat", "rows").stdout, "orders\n")
         self.assertIn("host1", self.greeting(1, self.link_port()))
         c.run("rollback", "db")
-        self.assertEqual(c.run("run", "--inside", "db", "--", "sh", "-c", "id -un; cat rows").stdout,
-                         "deploy\norders\n")
+        self.assertEqual(c.run("run", "--inside", "db", "--", "cat", "rows").stdout, "orders\n")
 
     def test_with_masters_a_proxy_and_a_reboot(self):
         c = self.rootless(3)

@@ -33,8 +33,7 @@ void deployFirstVersion(World& world, const std::string& service) {
 }
 
 World makeBasicWorld() {
-  for (int i = 0; i < kValuesOfEach; ++i)
-    ::setenv(fmt::format("SIM_TOKEN{}", i).c_str(), fmt::format("secret{}", i).c_str(), 1);
+  ::setenv("SIM_TOKEN0", "secret0", 1);
   World world(kClusterHosts,
               "keep_releases: 1\nsecrets: {token: {env: SIM_TOKEN0}}\nvars: {color: color0}\n");
   world.editFile("cluster.yaml", "groups: {", "groups: {back: \"host[3-5]\", ");
@@ -136,7 +135,7 @@ bool& schedulesHaveIncidents() {
 
 void Checkout::edit(const std::string& subject) {
   if (subject == "secret")
-    secret = (secret + 1) % kValuesOfEach;
+    ++secret;  // a replaced value never returns
   else if (subject == "variable")
     variable = (variable + 1) % kValuesOfEach;
   else if (subject == "setting")
@@ -167,7 +166,9 @@ const std::shared_ptr<const Inventory>& inventoryOf(const Checkout& checkout, bo
   std::shared_ptr<const Inventory>& inventory = loaded[{checkout, with_shop}];
   if (inventory) return inventory;
   World world = deployedWorld(with_shop);
-  world.editFile("cluster.yaml", "SIM_TOKEN0", fmt::format("SIM_TOKEN{}", checkout.secret));
+  const std::string variable = fmt::format("SIM_TOKEN{}", checkout.secret);
+  ::setenv(variable.c_str(), fmt::format("secret{}", checkout.secret).c_str(), 1);
+  world.editFile("cluster.yaml", "SIM_TOKEN0", variable);
   world.editFile("cluster.yaml", "color0", fmt::format("color{}", checkout.variable));
   world.editFile("services/web.yaml", "value0", fmt::format("value{}", checkout.setting));
   world.editFile("services/web.yaml", "count: 2", fmt::format("count: {}", checkout.web_count));
