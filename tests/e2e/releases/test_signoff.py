@@ -371,11 +371,11 @@ class OnHosts(unittest.TestCase):
         self.assertEqual(cluster.versions("web"), ["1.0.0"])
         self.assertEqual(cluster.json("release", "verify", "web", "1.0.0")["signers"], ["alice@example.com"])
         # A fetch that was cut off left the release without its signatures: these are fetched alone.
-        cluster.run("rollback", "web")
+        cluster.run("rollback", "web", "1.1.0")
         shutil.rmtree(os.path.join(store, "web", "1.0.0", "signatures"))
-        cluster.run("rollback", "web", "--dry-run")
+        cluster.run("rollback", "web", "1.0.0", "--dry-run")
         self.assertFalse(os.path.exists(os.path.join(store, "web", "1.0.0", "signatures")))
-        cluster.run("rollback", "web")
+        cluster.run("rollback", "web", "1.0.0")
         self.assertEqual(cluster.versions("web"), ["1.0.0"])
         self.assertEqual(cluster.json("release", "verify", "web", "1.0.0")["signers"], ["alice@example.com"])
         # What is no signature over this release counts for nothing, wherever it came from.
@@ -383,7 +383,7 @@ class OnHosts(unittest.TestCase):
         shutil.copy(f"{records}/web@1.0.0.signatures", f"{records}/web@1.1.0.signatures")
         shutil.rmtree(store)
         for more in (["--dry-run"], []):
-            self.assertIn("nobody has signed it", cluster.run("rollback", "web", *more, check=77).stderr)
+            self.assertIn("nobody has signed it", cluster.run("rollback", "web", "1.1.0", *more, check=77).stderr)
             shutil.rmtree(store, ignore_errors=True)
         self.assertEqual(cluster.versions("web"), ["1.0.0"])
 

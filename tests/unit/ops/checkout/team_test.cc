@@ -76,7 +76,7 @@ TEST_CASE("team: the status of an outdated checkout reports no stale settings") 
   CHECK(stale == 0);
 }
 
-TEST_CASE("team: a deploy says whose manifest and secret it undoes") {
+TEST_CASE("team: an operator may undo their own manifest, but an older shell undoes no secret") {
   World world = teamWorld();
   const RunOptions old{.inventory = world.inventory()};
   world.editFile("services/web.yaml", "MODE: old", "MODE: new");
@@ -85,7 +85,8 @@ TEST_CASE("team: a deploy says whose manifest and secret it undoes") {
   ::setenv("TEAM_TOKEN", "first-token", 1);
   const Outcome outcome = run(world, deploy("web", "3"), old);
   CHECK(outcome.warned("undoes the change of services/web.yaml by operator@"));
-  CHECK(outcome.warned("undoes the change of secret token of web by operator@"));
+  CHECK(outcome.warned("keeps the rotated secret token"));
+  CHECK(world.answering(world.endpoints("web").front())->spec->env.at("TOKEN") == "second-token");
   CHECK_FALSE(run(world, deploy("web", "4"), old).warned("undoes"));
 }
 
