@@ -16,7 +16,9 @@ Allowed valuesOf(const CommandLine& line, const Checkout& checkout) {
   if (line.has("--pipeline")) return {{kVersionVariable, {line.word(2)}}};
   Allowed values{{"COLOR", {fmt::format("color{}", checkout.variable)}}};
   if (line.word(0) == "rollback") return values;
-  if (!line.has("--stale-secrets")) values["TOKEN"] = {fmt::format("secret{}", checkout.secret)};
+  // Their shells have the first value, which stays replaced.
+  if (!line.has("--stale-secrets") && !line.has("--colleague"))
+    values["TOKEN"] = {fmt::format("secret{}", checkout.secret)};
   values["SETTING"] = {fmt::format("value{}", checkout.setting)};
   if (line.word(0) == "deploy") values[kVersionVariable] = {line.word(2)};
   return values;
