@@ -59,8 +59,8 @@ class ShortManifests(SharedCluster):
         self.assertEqual(self.c.bed.exec(1, f"stat -c %a:%G {path}").stdout, "440:daemon\n")
 
     def test_postgres_gets_no_longer_grace_for_waiting_on_its_clients(self):
-        self.short("db", "stateful: true\n", {"bin/run": "#!/bin/sh\nprintf postgres >/proc/$$/comm\ntrap : TERM\n"
-                                                        "while :; do sleep 0.1; done\n"})
+        program = "#!/bin/sh\nprintf postgres >/proc/$$/comm\ntrap : TERM\nwhile :; do sleep 0.1; done\n"
+        self.short("db", "stateful: true\n", {"bin/run": program})
         self.c.append("services/db.yaml", "health: {ready: {exec: [pgrep, -x, postgres]}}\n")
         self.c.run("deploy", "db", "1")
         self.c.run("stop", "db", "--yes")

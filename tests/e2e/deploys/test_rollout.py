@@ -917,7 +917,7 @@ class AfterAKillTest(Scenarios):
         done = self.c.run("deploy", "half", "3.0.0", check=3)
         self.assertIn("all is as before: 1.0.0, but half/0 at 2.0.0", done.stdout)
         self.assertEqual(self.c.json("status", "half")["services"]["half"]["rolling_to"], "2.0.0")
-        self.assertIn("half: the incomplete rollout of version 2.0.0", self.c.run("sync").stdout)
+        self.assertRegex(self.c.run("sync").stdout, "half: the rollout of 2.0.0 by .* is incomplete")
         self.c.run("deploy", "half", "2.0.0")
         self.assertEqual(self.c.versions("half"), ["2.0.0"] * 2)
         self.assertEqual(self.c.json("status", "half")["services"]["half"]["rolling_to"], "")
