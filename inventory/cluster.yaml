@@ -4,15 +4,12 @@
 
 cluster: demo
 
-# clusterctl's directory on each host. A user without root can use a path in the home directory.
-# With root or `become: sudo`, /opt/clusterctl is the usual choice.
-root: ~/.clusterctl
+# clusterctl's directory on each host. The default needs root, or sudo without a password.
+# Without either, use a path in the home directory. All services then run as the login.
+# root: ~/.clusterctl
 
 # The release store on this machine, relative to this file.
 releases: ../releases
-
-# After a deploy, hosts keep this many releases of the service, and all that a rollback needs.
-keep_releases: 10
 
 # clusterctl uses ssh_config, ssh-agent and known_hosts as ssh does. Settings here override them.
 # ssh: {user: deploy, port: 22, identity_file: ~/.ssh/id_ed25519, connect_timeout: 5s, become: sudo}
@@ -26,7 +23,7 @@ hosts:
 groups:
   hello-hosts: ["localhost"]
 
-# The registry members: 1, 3, 5 or 7 hosts. The default is the first three.
+# The registry members: 1, 3, 5 or 7 hosts. By default, three that share no rack or zone.
 # registry: {hosts: "host[1-3]"}
 
 # The range from which `auto` ports are chosen.

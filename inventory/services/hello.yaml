@@ -21,8 +21,8 @@ config:
 env:
   HELLO_FROM: "{{instance.name}} on {{host.name}}"
 
-# `ready` decides when an instance has started; without it, running for a moment is enough.
-# `live` is checked from then on. The instance is restarted after `failures` consecutive failures.
+# `ready` decides whether an instance gets clients; without it, listening on a port is enough.
+# An instance that keeps failing `live` is restarted.
 # health: {ready: {tcp: main}, live: {tcp: main}}
 
 # Limits for all processes of an instance together.
