@@ -365,7 +365,7 @@ DesiredEdit recordProven(GoodSpec good) {
 
 DesiredEdit adoptLostDeploy(GoodSpec deployed) {
   return {[deployed = std::move(deployed)](Desired& desired) {
-    desired.version = desired.last_good = deployed.version;
+    desired.version = deployed.version;
     desired.spec_digest = deployed.spec;
     desired.targets = {};
     recordGood(desired, deployed);

@@ -18,6 +18,7 @@
 #include "base/version.h"
 #include "model/core/host_paths.h"
 #include "shim/os/proc.h"
+#include "shim/storage/mount_table.h"
 
 namespace cctl::shim {
 namespace {
@@ -71,13 +72,11 @@ RunningShim publicFacts(const std::string& root) {
 }
 
 // `link` is a descriptor in /proc.
-std::optional<Fd> openIfRemovedLock(const std::string& root, const std::string& link) {
+std::optional<Fd> openIfRemovedLock(const std::string& real_root, const std::string& link) {
   std::string target(PATH_MAX, '\0');
   target.resize(static_cast<size_t>(
       std::max<ssize_t>(::readlink(link.c_str(), target.data(), target.size()), 0)));
-  std::array<char, PATH_MAX> real_root{};
-  if (::realpath(root.c_str(), real_root.data()) == nullptr) return std::nullopt;
-  if (target != paths::shimLock(real_root.data()) + " (deleted)") return std::nullopt;
+  if (target != paths::shimLock(real_root) + " (deleted)") return std::nullopt;
   auto lock = openFile(link, O_RDWR);
   if (!lock || ::flock(lock->get(), LOCK_SH | LOCK_NB) == 0) return std::nullopt;
   return std::move(*lock);
@@ -85,13 +84,14 @@ std::optional<Fd> openIfRemovedLock(const std::string& root, const std::string& 
 
 // The lock of a shim that still runs, although somebody has removed the lock's file.
 std::optional<Fd> findRemovedLock(const std::string& root) {
-  if (exists(paths::shimLock(root))) return std::nullopt;
+  if (exists(paths::shimLock(root)) || !exists(root)) return std::nullopt;
+  const std::string real_root = withoutLinks(root);
   const std::string option = fmt::format("--root{0}{1}{0}", '\0', root);
   for (const int pid : allPids()) {
     if (commandLineOf(pid).find(option) == std::string::npos) continue;
     const std::string directory = fmt::format("/proc/{}/fd", pid);
     for (const std::string& number : listDir(directory).value_or(std::vector<std::string>()))
-      if (auto lock = openIfRemovedLock(root, paths::join(directory, number))) return lock;
+      if (auto lock = openIfRemovedLock(real_root, paths::join(directory, number))) return lock;
   }
   return std::nullopt;
 }

@@ -45,9 +45,10 @@ Result<void> grantPrivateFiles(const Store& store, const protocol::GenerationSpe
     if (!release->isPrivate(file)) continue;
     if (!group) {
       CCTL_TRY(const std::optional<User> user, userOf(spec));
+      const bool is_root_shim = ::geteuid() == 0;
       // Root reads them anyway, and its program may read them as a user that only it knows.
-      if (::geteuid() == 0 && (!user || user->uid == 0)) return {};
-      group = user && ::geteuid() == 0 ? user->gid : ::getegid();
+      if (is_root_shim && (!user || user->uid == 0)) return {};
+      group = is_root_shim ? user->gid : ::getegid();
     }
     CCTL_CHECK(grantFile(*release, file, paths::join(store.dirOf(*release), file.path), *group));
   }
