@@ -143,7 +143,8 @@ def syntax(type_name: str) -> str:
 def scalar_schema(type_name: str) -> Schema:
     if type_name.startswith("int("):
         least, most = map(int, arguments(type_name))
-        return {"type": ["integer", "string"], "minimum": least, "maximum": most, "pattern": "^(0|[1-9][0-9]*)$"}
+        sign = "[-+]?" if least < 0 else ""
+        return {"type": ["integer", "string"], "minimum": least, "maximum": most, "pattern": f"^{sign}(0|[1-9][0-9]*)$"}
     if type_name.startswith("enum("):
         return {"enum": arguments(type_name)}
     return SCALARS[type_name][1]

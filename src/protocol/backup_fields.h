@@ -22,7 +22,7 @@ CCTL_DESCRIBE(BackupSpec) {
   v("digest", m.digest), v.maybe("only_restores", m.only_restores);
   v.maybe("skips_checks", m.skips_checks), v.maybe("check_cron", m.check_cron);
   v.maybe("verify_cron", m.verify_cron), v.maybe("built_in", m.is_built_in);
-  v.maybe("omit", m.omit);
+  v.maybe("omit", m.omit), v.maybe("min_serving", m.min_serving);
 }
 CCTL_DESCRIBE(BackupSuccess) {
   v("snapshot", m.snapshot), v("at", m.at), v("took", m.took), v("bytes", m.bytes);
@@ -50,6 +50,7 @@ CCTL_DESCRIBE(BackupLineage) {
 CCTL_DESCRIBE(BackupStatus) {
   v.maybe("last", m.last), v.maybe("failure", m.failure), v.maybe("failing_since", m.failing_since);
   v("overdue_at", m.overdue_at), v.maybe("running", m.running), v.maybe("paused", m.paused);
+  v.maybe("waits_since", m.waits_since), v.maybe("min_serving", m.min_serving);
   v.maybe("unproven", m.unproven), v.maybe("lineage", m.lineage), v.maybe("gap", m.gap);
   v.maybe("origin", m.origin), v.maybe("check", m.check), v.maybe("verify", m.verify);
 }

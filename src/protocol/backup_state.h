@@ -26,6 +26,7 @@ struct BackupSpec {
   std::string verify_cron{};        // empty: only on demand
   bool is_built_in = false;         // `dump` and `load` are those of `backup.database`
   std::vector<std::string> omit{};  // paths below the data directory that a snapshot may lack
+  int min_serving = 0;              // other instances that must serve during a scheduled stop
   bool operator==(const BackupSpec&) const = default;
 };
 
@@ -98,8 +99,10 @@ struct BackupStatus {
   bool unproven = false;  // none has succeeded with these settings
   std::string origin{};
   BackupProof check{}, verify{};
-  BackupLineage lineage{};  // only of a member
-  std::string gap{};        // what `last` lacks
+  BackupLineage lineage{};                // only of a member
+  std::string gap{};                      // what `last` lacks
+  std::optional<WallTime> waits_since{};  // for its turn to stop the instance
+  int min_serving = 0;                    // as in BackupSpec, while it runs
   bool operator==(const BackupStatus&) const = default;
 
   // Only a verification can tell that of a dump.

@@ -114,8 +114,8 @@ struct DataInfo {
   StorageVerdict storage{};
   LayerDatabases layer_databases{};  // a few, of its running containers
   bool has_sqlite = false;
-  // One file of each such path that has any, apart from logs and caches. Nullopt before 0.8.0.
-  std::optional<std::vector<std::string>> lasting_files{};
+  // One file of each such path that has any, apart from logs and caches.
+  std::vector<std::string> lasting_files{};
 };
 
 // Makes the present storage the instance's own, whatever it has used before. The copy that a move

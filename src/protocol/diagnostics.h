@@ -92,7 +92,7 @@ struct DoctorReply {
   bool lacks_restic = false;
   std::vector<TcpListener> listeners{};
   std::vector<DiskUse> disks{};
-  // Each of `problems` in two parts: the damage, and its repair. Empty before 0.7.0.
+  // Each of `problems` in two parts: the damage, and its repair.
   std::map<std::string, std::string> repairs{};
   // "systemd-coredump" or "apport", if it gets the cores and the shim copies them from its store.
   std::string core_collector{};
@@ -130,7 +130,7 @@ struct TcpConnection {
 struct ConnectionsReply {
   int total = 0;       // those beyond `most` too
   int queued = 0;      // in accept queues that would end with the processes
-  int unanswered = 0;  // with a request whose answer has not begun; only 0.7.0 reads it
+  int unanswered = 0;  // with a request whose answer has not begun
 };
 
 // Before something is started with them: whether anybody listens there.
@@ -152,7 +152,7 @@ struct ReachRequest {
 };
 struct ReachReply {
   std::vector<int> answering;  // of `ports`, those that accepted the connection
-  int status = 0;  // of the answer to a GET; 0: there was none, or the shim is older than 0.8.0
+  int status = 0;              // of the answer to a GET; 0: there was none
 };
 
 }  // namespace cctl::protocol

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "model/core/container.h"
+#include "model/core/scheduling.h"
 #include "protocol/backup_state.h"
 #include "protocol/links.h"
 #include "protocol/messages.h"
@@ -160,6 +161,8 @@ struct GenerationSpec {
   std::vector<std::string> links_waiting_once{};  // see Link::waits_once
   std::vector<std::string> read_at_start{};   // dependencies whose endpoints it does not read again
   std::vector<std::string> internal_ports{};  // of a container; see PeersRequest
+  Scheduling scheduling{};
+  std::optional<TimedCommand> pre_stop{};  // see protocol/pre_stop.h
   // Only in a reply: the `needs` with which its process started, if they have changed since.
   std::optional<std::vector<std::string>> needs_at_start{};
 

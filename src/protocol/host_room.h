@@ -1,4 +1,4 @@
-// The requests that keep deploys from filling a host. A shim before 0.7.0 answers kBadInput.
+// The requests that keep deploys from filling a host.
 #pragma once
 
 #include <cstdint>

@@ -210,7 +210,7 @@ struct FailingCheck {
   bool operator==(const FailingCheck&) const = default;
 };
 
-// How far a restart for `restart.memory` has come, while its process still runs.
+// How far a stop for `restart.memory` or for a scheduled backup has come.
 enum class RestartTurn {
   kNone,
   kAwaited,  // the restart is due, and waits until the leader withdraws the instance
@@ -268,13 +268,16 @@ struct InstanceStatus {
   bool awaits_owner = false;  // it was stopped with the owner of its data, and is not ready yet
   std::optional<FailingCheck> failing_check{};
   RestartTurn restart_turn = RestartTurn::kNone;
+  RestartTurn backup_turn = RestartTurn::kNone;  // stays granted until it is ready again
+  bool has_pre_stop = false;
 
   bool isPrimary() const { return member && member->is_primary; }
   bool hasLapsed() const { return failsRepeatedCheck() || (member && !member->lapse.empty()); }
   bool failsRepeatedCheck() const { return failing_check && failing_check->isLapse(); }
   bool isRestartDue() const { return restart_turn != RestartTurn::kNone; }
+  RestartTurn turn() const { return restart_turn > backup_turn ? restart_turn : backup_turn; }
   // Its state is `ready`, and the leader alone decides whether it gets clients.
-  bool isImpaired() const { return failsRepeatedCheck() || isRestartDue(); }
+  bool isImpaired() const { return failsRepeatedCheck() || turn() != RestartTurn::kNone; }
   // Quick restarts have not helped.
   bool keepsFailing() const {
     return state == InstanceState::kFailed || (crash_loop && state != InstanceState::kReady);

@@ -216,6 +216,8 @@ CCTL_FIELDS(GenerationSpec) {
   v.maybe("may_start_late", m.may_start_late), v.maybe("saving_grace", m.saving_grace);
   v.maybe("links_waiting_once", m.links_waiting_once), v.maybe("read_at_start", m.read_at_start);
   v.maybe("internal_ports", m.internal_ports), v.maybe("needs_at_start", m.needs_at_start);
+  v.maybe("nice", m.scheduling.nice), v.maybe("cpus", m.scheduling.cpus);
+  v.maybe("oom_score", m.scheduling.oom_score), v.maybe("pre_stop", m.pre_stop);
 }
 CCTL_FIELDS(PortWish) {
   v("name", m.name), v.maybe("fixed", m.fixed), v.maybe("socket", m.socket), v.maybe("udp", m.udp);
@@ -323,6 +325,7 @@ CCTL_FIELDS(InstanceStatus) {
   v.maybe("requested", m.is_requested), v.maybe("finishes_run", m.finishes_run);
   v.maybe("member", m.member), v.maybe("layer_databases", m.layer_databases);
   v.maybe("failing_check", m.failing_check), v.maybe("restart_turn", m.restart_turn);
+  v.maybe("backup_turn", m.backup_turn), v.maybe("has_pre_stop", m.has_pre_stop);
 }
 CCTL_FIELDS(LinkStatus) {
   v("service", m.service), v("name", m.name), v("target", m.target), v("local_port", m.local_port);

@@ -37,6 +37,7 @@ GenerationSpec withShimSettings(GenerationSpec to, const GenerationSpec& from) {
   to.stop_signal = settings.stop_signal;
   to.stop_grace = settings.stop_grace;
   to.saving_grace = settings.saving_grace;
+  to.pre_stop = settings.pre_stop;
   to.stop_main_only = settings.stop_main_only;
   to.log_max_size = settings.log_max_size;
   to.log_keep = settings.log_keep;

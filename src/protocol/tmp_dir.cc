@@ -40,7 +40,7 @@ class TmpDirSearch {
 bool usesTmpDir(const GenerationSpec& spec) {
   return TmpDirSearch({spec.service, spec.index}, spec.generation)
       .inAny(spec.argv, spec.env, spec.config, spec.workdir, spec.ready.argv, spec.live,
-             spec.pre_start, spec.check, spec.reload, spec.backup);
+             spec.pre_start, spec.pre_stop, spec.check, spec.reload, spec.backup);
 }
 
 }  // namespace cctl::protocol

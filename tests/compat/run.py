@@ -211,7 +211,7 @@ class Upgrade:
             expect("`plan` is empty", self.c.json("plan")["empty"], True)
             expect("processes", self.processes(), before)
             self.check_ticker()
-            self.run("new", "rollback web")
+            expect("a warning of newer values", "newer variables" in self.run("new", "rollback web").stderr, False)
             expect("versions after the rollback", self.c.versions("web"), ["1", "1"])
             load.check()
         return load.answered

@@ -2,6 +2,7 @@
 #include <CLI/CLI.hpp>
 #include <nlohmann/json.hpp>
 
+#include "base/append.h"
 #include "base/file.h"
 #include "cli/command.h"
 #include "cli/exit_codes.h"
@@ -18,6 +19,7 @@
 #include "model/parse/load.h"
 #include "model/reference/json_schema.h"
 #include "model/render/render.h"
+#include "model/render/unsafe_secrets.h"
 #include "ops/core/difference.h"
 #include "ops/core/render.h"
 #include "ops/queries/unapplied_edits.h"
@@ -78,7 +80,7 @@ Result<protocol::GenerationSpec> renderSample(const Inventory& inventory, const 
   host.name = sample.host;
   host.root = sample.root;
   host.published_address = sample.host_address;
-  const ops::RenderContext context{sample.secrets, sample.peers};
+  const ops::RenderContext context{sample.secrets, sample.peers, {}, sample.members};
   input.context = &context;
   return ops::renderGeneration(host, input);
 }
@@ -93,10 +95,24 @@ std::vector<Problem> renderProblems(const Inventory& inventory) {
   return problems;
 }
 
+// Only the cluster knows whether such a `run` is deployed already, and may stay.
+std::vector<Problem> secretArgumentWarnings(const Inventory& inventory) {
+  std::vector<Problem> warnings;
+  for (const auto& [name, manifest] : inventory.services)
+    if (const std::string secret = findSecretInArguments(manifest); !secret.empty())
+      warnings.push_back(
+          {manifest.run.front().where,
+           fmt::format("`run` has the secret {}, so a deploy refuses it if it is new or edited",
+                       secret),
+           "pass it in `env` or in a config file"});
+  return warnings;
+}
+
 Result<int> runValidate(Context& context) {
   const std::string& dir = context.globals().inventory;
   LoadedInventory loaded = loadInventory(DiskFiles(), dir);
   if (loaded.ok()) loaded.problems = renderProblems(*loaded.inventory);
+  if (loaded.ok()) appendTo(loaded.warnings, secretArgumentWarnings(*loaded.inventory));
   const auto& readable = loaded.ok() ? loaded.inventory : loaded.usable;
   if (readable)
     for (Problem& problem : signerProblems(*readable))
@@ -188,6 +204,7 @@ std::string specText(const protocol::GenerationSpec& spec) {
     if (one) text += fmt::format("# {}: {}\n", key, fmt::join(one->argv, " "));
   };
   addCommand("pre_start", spec.pre_start);
+  addCommand("pre_stop", spec.pre_stop);
   addCommand("check", spec.check);
   addCommand("reload", spec.reload);
   for (const protocol::ConfigFile& file : spec.config)

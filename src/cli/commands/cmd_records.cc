@@ -23,6 +23,7 @@ Result<ops::Operation*> registersOnly(Context& context) {
 Json changeJson(const ops::ChangeRecord& change) {
   return {{"who", change.identity.text()},
           {"login", change.identity.login},
+          {"ssh_login", change.ssh_login},
           {"machine", change.identity.machine},
           {"pid", change.identity.pid},
           {"ci_job", change.identity.ci_job},
@@ -220,7 +221,7 @@ std::string entryText(const ops::HistoryEntry& entry, const ops::DeployCommits& 
       change.action, printableLine(versionsText(change)),
       painter.paint(styleOf(entry.end.ending), std::string(ops::endingName(entry.end.ending))),
       humanDuration(std::max(Millis(0), entry.ended - change.began)),
-      printableLine(change.identity.text()));
+      printableLine(change.actor()));
   text += fmt::format("  {}\n", printableLine(change.command));
   if (!entry.end.detail.empty())
     text += fmt::format("  {}\n", belowEachOther(printable(entry.end.detail)));

@@ -129,7 +129,9 @@ std::optional<bool> isServing(const protocol::InstanceStatus& status, const Host
 
 Json publicStatusJson(const protocol::InstanceStatus& status) {
   Json json = protocol::encode(status);
-  for (const char* key : {"stopped_by", "failing_check", "restart_turn"}) json.erase(key);
+  for (const char* key :
+       {"stopped_by", "failing_check", "restart_turn", "backup_turn", "has_pre_stop"})
+    json.erase(key);
   return json;
 }
 

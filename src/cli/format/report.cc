@@ -84,8 +84,11 @@ std::string leftAloneText(const std::vector<ops::InstanceFailure>& failures,
     if (failure.unreachable) lost.insert(failure.host);
   const auto renewed =
       static_cast<size_t>(std::ranges::count(failures, true, &ops::InstanceFailure::is_renewed));
+  const auto unclean =
+      static_cast<size_t>(std::ranges::count(failures, true, &ops::InstanceFailure::is_of_stop));
   const size_t failed = failures.size() - lost.size() - renewed;
-  std::string text = renewed > 0 ? fmt::format(", {} failed after the change", renewed) : "";
+  std::string text = unclean > 0 ? fmt::format(", {} did not stop cleanly", unclean) : "";
+  if (renewed > unclean) text += fmt::format(", {} failed after the change", renewed - unclean);
   if (failed > 0) text += fmt::format(", {} could not be changed", failed);
   if (!lost.empty())
     text += fmt::format(", {} unreachable on {}", lost.size(),
@@ -134,8 +137,7 @@ void warnMissed(Context& context, const ops::HostErrors& missed) {
                                       ? "; make room on its disk, then run 'clusterctl sync'"
                                       : "; fix that, then run 'clusterctl sync'";
     context.progress().warning(
-        host.str(),
-        fmt::format("could not save the new endpoints: {}{}", error.message, mend));
+        host.str(), fmt::format("could not save the new endpoints: {}{}", error.message, mend));
   }
   if (unreached.empty()) return;
   context.progress().warning(foldHosts(unreached),

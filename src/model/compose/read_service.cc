@@ -163,6 +163,12 @@ void readResources(Keys& keys, const char* memory, Node& settings) {
         textNode(keys.get("cpus").where(), fmt::format("{}{}", cpus[0] == '.' ? "0" : "", cpus)));
 }
 
+void readCpusAndOomScore(Keys& keys, Node& settings) {
+  for (const auto& [theirs, ours] : {std::pair("cpuset", "cpus"), {"oom_score_adj", "oom_score"}})
+    if (const std::string text = keys.text(theirs); !text.empty())
+      setMember(settings, "limits", ours, textNode(keys.get(theirs).where(), text));
+}
+
 void readDeploy(Keys keys, const Reading& r) {
   r.service.replicas = static_cast<int>(keys.number("replicas").value_or(r.service.replicas));
   Keys policy = keys.map("restart_policy");
@@ -288,11 +294,12 @@ void readService(const Node& node, const Reading& reading) {
   readNetwork(keys, reading);
   readMounts(keys, reading);
   readPrivileges(keys, reading);
+  readCpusAndOomScore(keys, reading.service.settings);
   keys.ignore("platform", "for another architecture than this machine's, use 'release add --arch'");
   keys.allowOnly(
       "annotations attach blkio_config cgroup_parent cpu_count cpu_percent cpu_period cpu_quota "
-      "cpu_rt_period cpu_rt_runtime cpu_shares cpuset develop domainname isolation label_file "
-      "labels logging mem_reservation mem_swappiness memswap_limit oom_kill_disable oom_score_adj "
+      "cpu_rt_period cpu_rt_runtime cpu_shares develop domainname isolation label_file "
+      "labels logging mem_reservation mem_swappiness memswap_limit oom_kill_disable "
       "pids_limit pull_policy pull_refresh_after stdin_open storage_opt tty userns_mode");
 }
 

@@ -18,6 +18,7 @@ std::vector<const std::vector<TemplateText>*> commandsOf(const Manifest& manifes
     addHook(manifest.hooks.post_deploy);
   }
   addHook(manifest.hooks.pre_start);
+  addHook(manifest.hooks.pre_stop);
   addHook(manifest.check);
   if (manifest.reload) addHook(manifest.reload->command);
   if (manifest.backup && !manifest.backup->dump.empty())

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/append.h"
 #include "model/config/master_service.h"
 #include "model/config/unset_keys.h"
 #include "model/core/port_scope.h"
@@ -115,18 +116,16 @@ void applyDefaultReactions(Manifest& manifest, const std::map<std::string, Templ
   if (!valuesOf(manifest.defaults).follows_endpoints || manifest.depends_on.empty() ||
       manifest.isJob() || isBuiltIn(manifest.service))
     return;
-  std::vector<TemplateText> files;
-  for (const ConfigFile& file : manifest.config)
-    if (const auto found = templates.find(file.template_name);
-        found != templates.end() && !file.verbatim)
-      files.push_back({found->second.text, {}});
-  std::vector<TemplateText> of_process = manifest.run;
+  const std::vector<TemplateText> files = configTexts(manifest, templates, ConfigFiles::kReloaded);
+  std::vector<TemplateText> of_process =
+      configTexts(manifest, templates, ConfigFiles::kReadAtStart);
+  appendTo(of_process, manifest.run);
   for (const auto& [name, value] : manifest.env) of_process.push_back(value);
 
   for (const ServiceName& needed : manifest.depends_on) {
     if (manifest.on_change.contains(needed)) continue;
-    const bool needs_new_process = mayUseMember(of_process, "services", needed.str());
-    if (!needs_new_process && !mayUseMember(files, "services", needed.str())) continue;
+    const bool needs_new_process = mayListInstances(of_process, needed);
+    if (!needs_new_process && !mayListInstances(files, needed)) continue;
     OnChange& action = manifest.default_on_change[needed];
     if (manifest.reload && !needs_new_process)
       action = OnChange::kReload;

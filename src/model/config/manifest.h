@@ -19,6 +19,7 @@
 #include "model/core/node.h"
 #include "model/core/problem.h"
 #include "model/core/route.h"
+#include "model/core/scheduling.h"
 
 namespace cctl {
 
@@ -72,6 +73,7 @@ struct ConfigFile {
   mode_t mode = 0644;
   Location where;
   bool verbatim = false;  // `file:` instead of `template:`: copied without rendering
+  bool reloads = true;    // false: only a new process takes a change of it
 };
 
 struct TcpProbe {
@@ -182,6 +184,7 @@ struct Limits {
   std::optional<uint64_t> stack;    // bytes
   std::optional<uint64_t> memory;   // bytes, of all its processes together
   std::optional<int> cpu;           // thousandths of a processor
+  Scheduling scheduling{};
 };
 
 struct LogLimits {
@@ -200,6 +203,7 @@ struct ServiceHooks {
   std::optional<HookCommand> pre_deploy;
   std::optional<HookCommand> post_deploy;
   std::optional<HookCommand> pre_start;
+  std::optional<HookCommand> pre_stop;
 };
 
 // Exactly one of `signal` and `command` is set.

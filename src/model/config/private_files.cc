@@ -6,9 +6,13 @@ std::map<std::string, std::string> privateFilesOf(const Inventory& inventory) {
   std::map<std::string, std::string> files;
   const auto add_source = [&](const std::optional<SecretSource>& source, const std::string& key) {
     if (!source || source->kind != SecretSource::Kind::kFile) return;
-    const std::string& path = source->name;
-    const bool is_relative = !path.starts_with('/') && !path.starts_with("~/");
-    files.emplace(is_relative ? inventory.directory + "/" + path : path, key);
+    const bool is_relative = !source->name.starts_with('/') && !source->name.starts_with("~/");
+    const std::string base = is_relative ? inventory.directory + "/" : "";
+    if (source->differsByHost())
+      for (const HostName& host : inventory.host_order)
+        files.emplace(base + source->forHost(host.str()).name, key);
+    else
+      files.emplace(base + source->name, key);
   };
   const auto add_secrets = [&](const auto& owner) {
     add_source(owner.secrets_from, "secrets_from");

@@ -15,4 +15,43 @@ std::string SecretSource::text() const {
   return fmt::format("{} {}", kind == Kind::kEnv ? "environment variable" : "file", name);
 }
 
+bool SecretSource::differsByHost() const {
+  const auto has_tag = [](const std::string& text) {
+    return text.find(kHostTag) != std::string::npos;
+  };
+  return has_tag(name) || std::ranges::any_of(command, has_tag) ||
+         std::ranges::any_of(collections, &SecretSource::differsByHost);
+}
+
+SecretSource SecretSource::forHost(const std::string& host) const {
+  const auto fill = [&](std::string& text) {
+    for (size_t at = text.find(kHostTag); at != std::string::npos; at = text.find(kHostTag, at))
+      text.replace(at, kHostTag.size(), host);
+  };
+  SecretSource own = *this;
+  fill(own.name);
+  std::ranges::for_each(own.command, fill);
+  for (SecretSource& one : own.collections) one = one.forHost(host);
+  return own;
+}
+
+std::string secretKeyOf(const std::string& name, const std::string& host) {
+  return name + "@" + host;
+}
+
+std::string nameInSecretKey(const std::string& key) { return key.substr(0, key.find('@')); }
+
+std::string hostInSecretKey(const std::string& key) {
+  const size_t at = key.find('@');
+  return at == std::string::npos ? "" : key.substr(at + 1);
+}
+
+SecretValues secretsOnHost(const SecretValues& values, const std::string& host) {
+  SecretValues own;
+  for (const auto& [key, value] : values)  // "NAME@HOST" comes after "NAME"
+    if (const std::string owner = hostInSecretKey(key); owner.empty() || owner == host)
+      own[nameInSecretKey(key)] = value;
+  return own;
+}
+
 }  // namespace cctl

@@ -3,6 +3,7 @@
 
 #include <map>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "model/core/problem.h"
@@ -25,9 +26,21 @@ struct SecretSource {
 
   // "environment variable DB_PASSWORD", "file ~/keys/site.pem" or "command `pass show api`".
   std::string text() const;
+  // Whether it has the tag kHostTag, so that each host has a value of its own.
+  bool differsByHost() const;
+  SecretSource forHost(const std::string& host) const;  // with the tag replaced
 };
 
-using SecretSources = std::map<std::string, SecretSource>;  // by the secret's name
-using SecretValues = std::map<std::string, std::string>;    // by the secret's name
+inline constexpr std::string_view kHostTag = "{{host.name}}";
+
+// By key: the secret's name, or "NAME@HOST" for one host's value of a secret that differs by host.
+using SecretSources = std::map<std::string, SecretSource>;
+using SecretValues = std::map<std::string, std::string>;
+
+std::string secretKeyOf(const std::string& name, const std::string& host);
+std::string nameInSecretKey(const std::string& key);
+std::string hostInSecretKey(const std::string& key);  // empty: the value is for all hosts
+// What the templates on this host see, by name.
+SecretValues secretsOnHost(const SecretValues& values, const std::string& host);
 
 }  // namespace cctl

@@ -12,6 +12,7 @@
 #include "model/core/schedule.h"
 #include "model/core/secrets.h"
 #include "model/core/utf8.h"
+#include "model/parse/check_secrets.h"
 #include "model/parse/check_templates.h"
 #include "model/parse/read_alerts.h"
 #include "model/parse/read_backup.h"
@@ -23,6 +24,7 @@
 #include "model/parse/reader.h"
 #include "model/parse/unknown_names.h"
 #include "model/place/placement.h"
+#include "model/render/member_uses.h"
 #include "model/render/shadowed.h"
 
 namespace cctl {
@@ -117,6 +119,7 @@ class ServiceChecker {
     checkDependencies();
     checkLinkTargets(inventory_, manifest_, services_read_, problems_, warnings_);
     checkConfigTemplates();
+    checkReloadedFiles();
     checkPorts();
     checkSecrets();
     checkEnvironment();
@@ -191,12 +194,11 @@ class ServiceChecker {
                       fmt::format("depends_on: {} is a job and has no endpoints", item.text()),
                       "remove it from depends_on");
       if (other != nullptr || !item.isScalar() || !services_read_) continue;
-      problems_.add(
-          item.where(),
-          fmt::format("depends_on: there is no service \"{}\"", printable(item.text())),
-          spellingHint(item.text(), keysOf(inventory_.services),
-                       item.text() == kConsulService ? "add `consul` to cluster.yaml"
-                                                     : "add its manifest to services/"));
+      problems_.add(item.where(),
+                    fmt::format("depends_on: there is no service \"{}\"", printable(item.text())),
+                    spellingHint(item.text(), keysOf(inventory_.services),
+                                 item.text() == kConsulService ? "add `consul` to cluster.yaml"
+                                                               : "add its manifest to services/"));
     }
   }
 
@@ -227,6 +229,19 @@ class ServiceChecker {
                     spellingHint(file.template_name, keysOf(inventory_.templates),
                                  "add it to templates/ beside cluster.yaml"));
     }
+  }
+
+  void checkReloadedFiles() {
+    for (const TemplateText& file :
+         configTexts(manifest_, inventory_.templates, ConfigFiles::kReadAtStart))
+      for (const auto& [needed, action] : manifest_.on_change)
+        if (action == OnChange::kReload && mayListInstances({file}, needed))
+          problems_.add(
+              file.where,
+              fmt::format("config: a file with `reload: false` lists the instances of {}, "
+                          "which `on_change` reloads",
+                          needed),
+              "move that list into another file, or write restart in `on_change`");
   }
 
   void checkPorts() {
@@ -371,6 +386,7 @@ void checkInventory(const Inventory& inventory, bool services_read, Problems& pr
   checkSecretNames(inventory.secrets, keysOf(variables), "variable", "add it to vars", problems);
   checkViews(inventory, problems);
   checkBackups(inventory, problems);
+  checkSecretsOfHosts(inventory, problems);
   checkGuests(inventory, problems);
   checkRoutes(inventory, problems, warnings);
 }

@@ -12,6 +12,7 @@ class DiskFiles final : public FileSource {
   [[nodiscard]] Result<std::vector<std::string>> list(const std::string& dir) const override;
   std::vector<std::string> listFolders(const std::string& dir) const override;
   std::string simplify(const std::string& dir) const override;
+  bool isEditable() const override { return true; }
 };
 
 }  // namespace cctl

@@ -21,6 +21,9 @@ class FileSource {
   virtual std::vector<std::string> listFolders(const std::string& dir) const = 0;
   // A shorter path to the same directory: "staging/../base/" becomes "base".
   virtual std::string simplify(const std::string& dir) const;
+  // False for files that an earlier release may have accepted, and that nobody can correct now: a
+  // master's bundle, or a past commit.
+  virtual bool isEditable() const { return false; }
 };
 
 // For tests and for sample inventories: path → content.

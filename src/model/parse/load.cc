@@ -11,6 +11,7 @@
 #include "model/core/utf8.h"
 #include "model/parse/applications.h"
 #include "model/parse/check.h"
+#include "model/parse/check_secrets.h"
 #include "model/parse/merge.h"
 #include "model/parse/read_consul.h"
 #include "model/parse/read_guests.h"
@@ -73,6 +74,7 @@ class Loader {
     }
     // A half-read cluster makes every name in the services look unknown.
     if (cluster_read_) checkInventory(inventory_, services_read_, problems_, warnings_);
+    if (files_.isEditable()) checkSecretTagsInVariables(inventory_, problems_);
     std::sort(inventory_.files.begin(), inventory_.files.end());
     LoadedInventory loaded;
     loaded.problems = problems_.sorted();

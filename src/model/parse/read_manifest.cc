@@ -15,6 +15,7 @@
 #include "model/parse/read_ingress.h"
 #include "model/parse/read_limits.h"
 #include "model/parse/read_links.h"
+#include "model/parse/read_scheduling.h"
 #include "model/parse/read_secrets.h"
 #include "model/parse/read_vars_for.h"
 #include "model/parse/read_workload.h"
@@ -484,6 +485,8 @@ class ManifestReader {
     }
     if (const Node* mode = map.find("mode"))
       file.mode = readParsed(*mode, "config.mode", parseMode, problems_).value_or(0644);
+    if (const Node* reload = map.find("reload"))
+      file.reloads = readTruth(*reload, "config.reload", problems_).value_or(true);
     map.find("mount");  // see readContainer()
     map.finish();
     return file;
@@ -545,6 +548,7 @@ class ManifestReader {
           readSize(*memory, "limits.memory", uint64_t{1} << 20, uint64_t{1} << 44, problems_);
     if (const Node* cpu = limits->find("cpu"))
       manifest_.limits.cpu = readParsed(*cpu, "limits.cpu", parseProcessors, problems_);
+    manifest_.limits.scheduling = readScheduling(*limits);
     limits->finish();
   }
 

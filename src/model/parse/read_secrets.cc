@@ -8,6 +8,24 @@ namespace {
 
 constexpr char kSourceForms[] = "use {env: NAME}, {file: PATH} or {command: [PROGRAM, ARGUMENT]}";
 
+// Spells each tag of the host's name as kHostTag. Other braces stay, because they may be for the
+// command, as in `docker inspect -f {{.Id}}`.
+std::string withHostTags(std::string text, const Location& where, Problems& problems) {
+  for (size_t at = text.find("{{"); at != std::string::npos; at = text.find("{{", at + 2)) {
+    const size_t end = text.find("}}", at);
+    if (end == std::string::npos) break;
+    std::string tag = text.substr(at, end + 2 - at);
+    std::erase(tag, ' ');
+    if (tag == kHostTag)
+      text.replace(at, end + 2 - at, kHostTag);
+    else if (tag.starts_with("{{host.") || tag.starts_with("{{instance.") ||
+             tag.starts_with("{{vars."))
+      problems.add(where, fmt::format("the source of a secret cannot use {}", printable(tag)),
+                   fmt::format("its only tag is {}", kHostTag));
+  }
+  return text;
+}
+
 void readSecretSources(const Node& map, SecretSources& sources, Problems& problems) {
   for (const Node::Member& member : map.members()) {
     if (!isPartName(member.key)) {
@@ -38,20 +56,21 @@ std::optional<SecretSource> readSecretSource(const Node& node, const std::string
   MapReader map(node, "file:" + what, problems);
   if (const Node* env = map.find("env")) {
     const auto name = readText(*env, what + ".env", problems);
-    if (name && !isEnvironmentName(*name))
+    source.name = withHostTags(name.value_or(""), env->where(), problems);
+    if (name && !isEnvironmentName(source.forHost("host").name))
       problems.add(env->where(), what + ".env: not the name of an environment variable",
                    "write the name without '$', such as DB_PASSWORD");
-    source.name = name.value_or("");
   }
   if (const Node* file = map.find("file")) {
     source.kind = SecretSource::Kind::kFile;
-    source.name = readPathText(*file, what + ".file", problems).value_or("");
+    source.name = withHostTags(readPathText(*file, what + ".file", problems).value_or(""),
+                               file->where(), problems);
   }
   if (const Node* command = map.find("command")) {
     source.kind = SecretSource::Kind::kCommand;
     for (TemplateText& word :
          readCommand(*command, what + ".command", problems, "[pass, show, db]"))
-      source.command.push_back(std::move(word.text));
+      source.command.push_back(withHostTags(std::move(word.text), word.where, problems));
   }
   const Node* format = what == "secrets_from" ? map.find("format") : nullptr;
   if (format != nullptr)

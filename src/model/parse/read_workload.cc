@@ -156,6 +156,7 @@ class WorkloadReader {
     manifest_.hooks.pre_deploy = hook("pre_deploy", kDeployHookTimeout);
     manifest_.hooks.post_deploy = hook("post_deploy", kDeployHookTimeout);
     manifest_.hooks.pre_start = hook("pre_start", kInstanceCommandTimeout);
+    manifest_.hooks.pre_stop = hook("pre_stop", kInstanceCommandTimeout);
     hooks.finish();
   }
 
@@ -249,6 +250,9 @@ class WorkloadReader {
         problems_.add(node->where(), fmt::format("{} does not apply to a job", key),
                       "remove it, or remove schedule");
     }
+    if (manifest_.hooks.pre_stop)
+      problems_.add(locationOf("hooks"), "hooks.pre_stop does not apply to a job",
+                    "remove it, or remove schedule");
   }
 
   void addTaskHook() {

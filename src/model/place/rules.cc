@@ -20,6 +20,7 @@ struct PlaceCandidate {
   const int* on_label = nullptr;  // and on all hosts with its value of the `spread` label
   Reserved recorded{};            // what `host` counts for the service, which `own` replaces
   bool is_avoided = false;
+  bool lacks_secret = false;
 };
 
 // What the rules know of the instance that needs a host.
@@ -100,11 +101,13 @@ using A = const PlaceApplicant&;
 using C = const PlaceCandidate&;
 
 // kPlace makes the candidates, and kOrder is their order, so neither has a row.
-constexpr std::array<PlaceRuleRow, 16> kRuleRows{{
+constexpr std::array<PlaceRuleRow, 17> kRuleRows{{
     {PlaceRule::kDrained, PlaceRuleEffect::kExcludes, PlaceRuleScope::kAll,
      [](A, C c) -> double { return c.host->condition.is_drained; }},
     {PlaceRule::kAvoided, PlaceRuleEffect::kExcludes, PlaceRuleScope::kAll,
      [](A, C c) -> double { return c.is_avoided; }},
+    {PlaceRule::kLacksSecret, PlaceRuleEffect::kExcludes, PlaceRuleScope::kWithCount,
+     [](A, C c) -> double { return c.lacks_secret; }},
     {PlaceRule::kPerHost, PlaceRuleEffect::kExcludes, PlaceRuleScope::kWithoutCount,
      [](A a, C c) -> double { return *c.own >= a.per_host; }},
     {PlaceRule::kOwnPort, PlaceRuleEffect::kExcludes, PlaceRuleScope::kWithPort,
@@ -201,7 +204,8 @@ struct HostChooser::Table {
              .host = &input.occupancy.host(name),
              .own = &by_host[name],
              .on_label = &by_label[labelOf(input.inventory, name, input.manifest.place.spread)],
-             .is_avoided = input.avoided.contains(name)});
+             .is_avoided = input.avoided.contains(name),
+             .lacks_secret = input.without_secrets.contains(name)});
     const Footprint& recorded = input.occupancy.footprint(applicant.service);
     for (const Placed& one : input.occupancy.placement(applicant.service))
       if (const auto position = positions.find(one.host); position != positions.end())
@@ -245,6 +249,8 @@ struct HostChooser::Table {
         return "drained";
       case PlaceRule::kAvoided:
         return "the instance has failed there, or is being moved away";
+      case PlaceRule::kLacksSecret:
+        return "a secret of the service has no value for that host";
       case PlaceRule::kPerHost:
         return "`per_host` is reached";
       case PlaceRule::kOwnPort:

@@ -3,7 +3,8 @@
 // A host is excluded if:
 //   1. it is not in the service's `place`;
 //   2. it is drained;
-//   3. the instance is leaving it, or has just failed to start on it;
+//   3. the instance is leaving it or has just failed to start on it, or it lacks its own value of a
+//      secret;
 //   4. it has `per_host` instances already, in a place without a `count`;
 //   5. another instance of the service has a fixed port on it;
 //   6. another service has one of those ports on it;
@@ -50,6 +51,7 @@ enum class PlaceRule {
   kPlace,
   kDrained,
   kAvoided,
+  kLacksSecret,
   kPerHost,
   kOwnPort,
   kOtherPort,
@@ -76,6 +78,7 @@ struct PlaceInput {
   Placement approved{};          // see rule 8
   bool is_deploy = false;        // see rules 6 and 7
   std::optional<int> scaled{};   // the count that `scale` has set in place of the manifest's
+  std::set<HostName> without_secrets{};  // see rule 3
 
   int count() const { return scaled ? *scaled : instanceCount(inventory, manifest); }
 };

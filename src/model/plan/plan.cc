@@ -146,9 +146,10 @@ std::string changeOf(const ObservedInstance* old, const Version& version) {
 }
 
 // A program reads its files some moments after the signal, and may end only then.
+constexpr Millis kLeastReloadWatch{500};
+
 ObserveStep observeReloaded(std::vector<InstanceId> ids, Millis observe) {
-  constexpr Millis kLeastWatch{500};
-  return {std::move(ids), std::max(kLeastWatch, observe), true};
+  return {std::move(ids), std::max(kLeastReloadWatch, observe), true};
 }
 
 class Planner {
@@ -173,6 +174,8 @@ class Planner {
       return principal(groups_.at(one.target))->turnAmong(input_.stateful);
     });
     std::ranges::stable_sort(reloads_, {}, turn);
+    choosePeersToInform();
+    for (Wave& handover : plan_.waves) informPeers(handover);
     if (input_.is_recovery) addRepairs();
     if (scalesOut())
       addWithinBounds(*input_.scale_out);
@@ -433,6 +436,38 @@ class Planner {
     const StartStep start{targetsOf(changes)};
     wave.steps = {start, observe(instancesOf(start.items)), PublishStep{instancesOf(start.items)}};
     if (input_.manifest->isJob()) wave.steps.pop_back();
+    informPeers(wave);
+  }
+
+  // A canary proves a change before any other instance gets it, so it informs nobody.
+  void choosePeersToInform() {
+    const auto joins = [&](const InstanceId& id) { return input_.joining.contains(id); };
+    if (canaries_left_ || (std::ranges::none_of(created_, joins) &&
+                           std::ranges::none_of(instancesOf(itemsOf<StartStep>(plan_)), joins)))
+      return;
+    for (const Change& one : std::exchange(reloads_, {})) to_inform_.push_back(*one.reloads);
+    for (const Change& one : replacements_) plan_.uninformed.push_back(idOf(one));
+    for (const ObservedInstance& one : input_.peers)
+      if (canReload(&one) && !one.difference.shim_only)
+        to_inform_.push_back(one);
+      else if (!one.up_to_date)
+        plan_.uninformed.push_back(one.id);
+  }
+
+  // The peers reload one by one. They may pass their readiness checks only once the member is up.
+  void informPeers(Wave& wave) {
+    auto start = std::ranges::find_if(wave.steps, [&](const Step& step) {
+      return std::holds_alternative<StartStep>(step) && !isEmpty(onlyOf(step, input_.joining));
+    });
+    if (start == wave.steps.end() || to_inform_.empty()) return;
+    const std::vector<InstanceId> ids = instancesOf(to_inform_);
+    start = wave.steps.insert(start + 1, observeReloaded(ids, Millis(0))) - 1;
+    for (const ObservedInstance& one : std::exchange(to_inform_, {}))
+      start = wave.steps.insert(start, {ReloadStep{{one}, !input_.is_known_good},
+                                        ObserveStep{{one.id}, kLeastReloadWatch}}) +
+              2;
+    for (Step& step : wave.steps)
+      if (auto* commit = std::get_if<CommitMoveStep>(&step)) commit->informed = ids;
   }
 
   void addReload(Wave& wave, const std::vector<Change>& changes) {
@@ -537,7 +572,8 @@ class Planner {
   std::set<InstanceId> created_;  // those of creates_, also once addRepairs() has taken them
   std::vector<Change> replacements_;
   std::vector<Change> reloads_, updates_;
-  std::set<Placed> handed_over_;  // sources that their handover removes
+  std::vector<ObservedInstance> to_inform_;  // until a wave has taken them
+  std::set<Placed> handed_over_;             // sources that their handover removes
   Plan plan_;
 };
 

@@ -109,6 +109,7 @@ struct RestoreDataStep {
 struct CommitMoveStep {
   std::vector<Move> items;
   bool source_is_stopped = true;
+  std::vector<InstanceId> informed{};  // their reload with the new host is not undone either
 };
 // Record the operator's request. No earlier step of these instances is undone after that, and an
 // interrupt waits for the end of the wave
@@ -232,6 +233,10 @@ struct Plan {
   bool heeds_lapses = false;     // a lapse of an instance that it has renewed can end it
   bool resumes = false;          // an interrupted rollout, whose instances must be observed too
   std::optional<ServiceState> before{};  // nullopt: the plan was made without asking the hosts
+  // Each runs `hooks.pre_stop` before the first step that takes it out of service.
+  std::vector<OldGeneration> pre_stops{};
+  // They run with a list of `peers` that lacks a new member while that one starts.
+  std::vector<InstanceId> uninformed{};
 
   bool empty() const { return waves.empty() && strays.empty(); }
 };
@@ -283,6 +288,9 @@ struct PlanInput {
   // Instances that are down go first, and together. It is watched after its commit, not before.
   bool is_recovery = false;
   BatchRule batch{};
+  // If the config lists `peers`: the instances whose place is new to the others.
+  std::set<InstanceId> joining{};
+  std::vector<ObservedInstance> peers{};  // of a move: the instances that stay, compared
 };
 
 // `upgrade.canary` first of all. Creates (all at once when nothing of the service runs, else batch
@@ -292,7 +300,8 @@ struct PlanInput {
 // says. A generation that runs beside its instance's current one is a stray of an unfinished
 // roll-out. Handovers come first, one instance at a time. With `reload`, a change of only the
 // config is a reload instead of a replacement, and what only the shim reads changes in place. Jobs
-// are never published.
+// are never published. Peers that can reload get their new list just before a joining member
+// starts.
 Plan planRollout(const PlanInput& input);
 
 // Whether the generation that replaces `old` runs as another user, by `user` or by its image.

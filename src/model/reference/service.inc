@@ -698,7 +698,7 @@ R"json({
          }
         },
         "timeout": {
-         "description": "The time limit of the hook, from 100ms to 1d. Default: `10m`, or `30s` for `pre_start`.",
+         "description": "The time limit of the hook, from 100ms to 1d. Default: `10m`, or `30s` for `pre_start` and `pre_stop`.",
          "type": "string",
          "pattern": "^[0-9]+(ms|s|m|h|d)$"
         }
@@ -740,7 +740,7 @@ R"json({
          }
         },
         "timeout": {
-         "description": "The time limit of the hook, from 100ms to 1d. Default: `10m`, or `30s` for `pre_start`.",
+         "description": "The time limit of the hook, from 100ms to 1d. Default: `10m`, or `30s` for `pre_start` and `pre_stop`.",
          "type": "string",
          "pattern": "^[0-9]+(ms|s|m|h|d)$"
         }
@@ -782,7 +782,49 @@ R"json({
          }
         },
         "timeout": {
-         "description": "The time limit of the hook, from 100ms to 1d. Default: `10m`, or `30s` for `pre_start`.",
+         "description": "The time limit of the hook, from 100ms to 1d. Default: `10m`, or `30s` for `pre_start` and `pre_stop`.",
+         "type": "string",
+         "pattern": "^[0-9]+(ms|s|m|h|d)$"
+        }
+       }
+      }
+     ]
+    },
+    "pre_stop": {
+     "description": "Runs beside an instance before a command or a backup takes it out of service, so that it can hand over its role. If it fails, the stop goes on, and the command exits 2.",
+     "anyOf": [
+      {
+       "type": "array",
+       "items": {
+        "type": [
+         "string",
+         "number",
+         "boolean",
+         "null"
+        ]
+       }
+      },
+      {
+       "type": "object",
+       "additionalProperties": false,
+       "required": [
+        "run"
+       ],
+       "properties": {
+        "run": {
+         "description": "The program and its arguments. Its items are templates, as in `run`.",
+         "type": "array",
+         "items": {
+          "type": [
+           "string",
+           "number",
+           "boolean",
+           "null"
+          ]
+         }
+        },
+        "timeout": {
+         "description": "The time limit of the hook, from 100ms to 1d. Default: `10m`, or `30s` for `pre_start` and `pre_stop`.",
          "type": "string",
          "pattern": "^[0-9]+(ms|s|m|h|d)$"
         }
@@ -1023,6 +1065,14 @@ R"json({
        "number",
        "boolean"
       ]
+     },
+     "reload": {
+      "description": "With `false`, a change of this file replaces the process, although the service has `reload`. Use it for the settings that the program reads only at its start. Default: `true`.",
+      "type": [
+       "boolean",
+       "string"
+      ],
+      "pattern": "^(true|True|TRUE|false|False|FALSE)$"
      },
      "mode": {
       "description": "The permissions of the file. Default: `\"0644\"`.",
@@ -1571,6 +1621,70 @@ R"json({
        ]
       }
      ]
+    },
+    "nice": {
+     "description": "The scheduling priority, as for nice(1). A higher value leaves more CPU time to other processes. Default: inherited from the shim.",
+     "type": [
+      "integer",
+      "string"
+     ],
+     "minimum": -20,
+     "maximum": 19,
+     "pattern": "^[-+]?(0|[1-9][0-9]*)$"
+    },
+    "cpus": {
+     "description": "The numbers of the CPUs on which it may run, as for `taskset -c`. For an amount of CPU time, use `limits.cpu`. Default: all.",
+     "anyOf": [
+      {
+       "type": [
+        "integer",
+        "string"
+       ],
+       "minimum": 0,
+       "maximum": 1023,
+       "pattern": "^(0|[1-9][0-9]*)$"
+      },
+      {
+       "type": [
+        "string",
+        "number",
+        "boolean"
+       ]
+      },
+      {
+       "type": "array",
+       "items": {
+        "anyOf": [
+         {
+          "type": [
+           "integer",
+           "string"
+          ],
+          "minimum": 0,
+          "maximum": 1023,
+          "pattern": "^(0|[1-9][0-9]*)$"
+         },
+         {
+          "type": [
+           "string",
+           "number",
+           "boolean"
+          ]
+         }
+        ]
+       }
+      }
+     ]
+    },
+    "oom_score": {
+     "description": "How readily the kernel kills it when the host runs out of memory, as in `oom_score_adj`. Default: `0`.",
+     "type": [
+      "integer",
+      "string"
+     ],
+     "minimum": -1000,
+     "maximum": 1000,
+     "pattern": "^[-+]?(0|[1-9][0-9]*)$"
     }
    }
   },

@@ -28,4 +28,21 @@ bool mayUseMember(const std::vector<TemplateText>& texts, std::string_view objec
   return false;
 }
 
+bool mayListInstances(const std::vector<TemplateText>& texts, const ServiceName& dependency) {
+  return mayUseMember(texts, "services", dependency.str()) ||
+         membersNamedIn(texts, "members").contains(dependency.str());
+}
+
+std::vector<TemplateText> configTexts(const Manifest& manifest,
+                                      const std::map<std::string, Template>& templates,
+                                      ConfigFiles which) {
+  std::vector<TemplateText> texts;
+  for (const ConfigFile& file : manifest.config)
+    if (const auto found = templates.find(file.template_name);
+        found != templates.end() && !file.verbatim &&
+        file.reloads == (which == ConfigFiles::kReloaded))
+      texts.push_back({found->second.text, file.where});
+  return texts;
+}
+
 }  // namespace cctl

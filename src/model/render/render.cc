@@ -71,9 +71,10 @@ std::vector<std::string> secretsOf(const RenderInput& input, const Rendered& ren
   std::vector<std::string> stored;
   addSecretValues(facts.at("vars"), stored);
   std::vector<std::string_view> texts(stored.begin(), stored.end());
-  for (const auto* words : {&rendered.argv, &rendered.ready_exec, &rendered.live_exec,
-                            &rendered.pre_deploy, &rendered.post_deploy, &rendered.pre_start,
-                            &rendered.check, &rendered.reload, &rendered.dump, &rendered.load})
+  for (const auto* words :
+       {&rendered.argv, &rendered.ready_exec, &rendered.live_exec, &rendered.pre_deploy,
+        &rendered.post_deploy, &rendered.pre_start, &rendered.pre_stop, &rendered.check,
+        &rendered.reload, &rendered.dump, &rendered.load})
     texts.insert(texts.end(), words->begin(), words->end());
   texts.emplace_back(rendered.workdir);
   for (const auto& [name, value] : rendered.env) texts.emplace_back(value);
@@ -137,6 +138,7 @@ List endpointList(const std::vector<Endpoint>& endpoints) {
                           {"address", endpoint.address},
                           {"port", portsObject(endpoint.ports)},
                           {"version", endpoint.version.str()},
+                          {"first", list.empty()},
                           {"last", list.size() + 1 == endpoints.size()}});
   }
   return list;
@@ -177,19 +179,11 @@ std::vector<PeerInstance> peersOf(const RenderInput& input, const Json& facts) {
   return peers;
 }
 
-List peerList(const Manifest& manifest, const std::vector<PeerInstance>& peers) {
-  std::map<std::string, uint16_t> fixed;
-  for (const Port& port : manifest.ports)
-    if (port.fixed) fixed[port.name] = *port.fixed;
-  List list;
-  for (const PeerInstance& peer : peers)
-    list.push_back(Object{{"instance", InstanceId{manifest.service, peer.index}.text()},
-                          {"index", std::to_string(peer.index)},
-                          {"host", peer.host.str()},
-                          {"address", peer.address},
-                          {"port", portsObject(fixed)},
-                          {"last", list.size() + 1 == peers.size()}});
-  return list;
+Object membersObject(const RenderInput& input) {
+  Object members;
+  for (const auto& [service, list] : input.members)
+    members[service.str()] = memberItems(service, list, {input.manifest->service, input.index});
+  return members;
 }
 
 void addPaths(const RenderInput& input, Object& scope) {
@@ -256,6 +250,7 @@ class Renderer {
       rendered.post_deploy = hookCommand(manifest.hooks.post_deploy);
     }
     rendered.pre_start = hookCommand(manifest.hooks.pre_start);
+    rendered.pre_stop = hookCommand(manifest.hooks.pre_stop);
     rendered.check = hookCommand(manifest.check);
     if (manifest.reload) rendered.reload = hookCommand(manifest.reload->command);
     if (manifest.backup) {
@@ -362,46 +357,6 @@ Result<void> checkInput(const RenderInput& input) {
   return {};
 }
 
-std::map<std::string, uint16_t> samplePorts(const Manifest& manifest, const PortRange& range) {
-  std::map<std::string, uint16_t> ports;
-  for (const Port& port : manifest.ports)
-    ports[port.name] =
-        port.fixed.value_or(static_cast<uint16_t>(range.first + ports.size() % range.size()));
-  return ports;
-}
-
-std::string sampleAddress(const Host* host) {
-  return host == nullptr ? "192.0.2.1" : host->publishedAddress().value_or("192.0.2.1");
-}
-
-Version sampleVersion(const Manifest& manifest) {
-  return Version(manifest.has_release ? "1.0.0" : kSystemVersion);
-}
-
-Endpoint sampleEndpoint(const Inventory& inventory, const Manifest& manifest) {
-  const auto hosts = eligibleHosts(inventory, manifest);
-  Endpoint endpoint;
-  endpoint.instance = {manifest.service, 0};
-  if (!hosts.empty()) endpoint.host = hosts[0];
-  endpoint.address = sampleAddress(inventory.findHost(endpoint.host));
-  endpoint.ports = samplePorts(manifest, inventory.ports);
-  endpoint.version = sampleVersion(manifest);
-  return endpoint;
-}
-
-// The instances are dealt over the hosts in turn. Without hosts there is still one to check.
-std::vector<PeerInstance> samplePeers(const Inventory& inventory, const Manifest& manifest) {
-  const std::vector<HostName> hosts = eligibleHosts(inventory, manifest);
-  if (hosts.empty()) return {{0, HostName(), sampleAddress(nullptr)}};
-  std::vector<PeerInstance> peers;
-  if (!usesPeers(manifest, inventory.templates)) return peers;
-  for (int index = 0, count = instanceCount(inventory, manifest); index < count; ++index) {
-    const HostName& host = hosts[static_cast<size_t>(index) % hosts.size()];
-    peers.push_back({index, host, sampleAddress(inventory.findHost(host))});
-  }
-  return peers;
-}
-
 }  // namespace
 
 std::vector<const Vars*> varsOfHost(const Inventory& inventory, const HostName& name) {
@@ -435,9 +390,11 @@ TemplateContext buildSharedScope(const RenderInput& input) {
   if (facts.contains("vars"))
     scope["vars"] = restoreVariables(facts.at("vars"), readFalseVars(facts));
   SecretValues secrets = secretsInFacts(input.facts);
-  secrets.insert(input.secrets.begin(), input.secrets.end());
+  secrets.merge(secretsOnHost(input.secrets, input.host.str()));
   scope["secret"] = secretScope(secrets);
-  scope["peers"] = peerList(*input.manifest, peersOf(input, facts));
+  scope["peers"] = memberItems(instance.service,
+                               {peersOf(input, facts), fixedPortsOf(*input.manifest)}, instance);
+  scope["members"] = membersObject(input);
   return scope;
 }
 
@@ -477,6 +434,12 @@ static bool usesName(const Manifest& manifest, const std::map<std::string, Templ
 
 bool usesPeers(const Manifest& manifest, const std::map<std::string, Template>& templates) {
   return usesName(manifest, templates, "peers");
+}
+
+std::vector<ServiceName> membersUsedBy(const Manifest& manifest,
+                                       const std::map<std::string, Template>& templates) {
+  if (manifest.depends_on.empty()) return {};
+  return namedAsMembers(manifest, templateTexts(manifest, templates));
 }
 
 std::vector<SectionVariable> sectionVariables(const RenderInput& input, VariableScope which) {
@@ -559,33 +522,6 @@ std::string renderedDigest(const Rendered& rendered) {
   if (!rendered.workdir.empty()) json["workdir"] = rendered.workdir;
   if (!rendered.pre_start.empty()) json["pre_start"] = rendered.pre_start;
   return sha256Hex(dumpJson(json));
-}
-
-RenderInput sampleInput(const Inventory& inventory, const Manifest& manifest, int index) {
-  RenderInput input;
-  input.inventory = &inventory;
-  input.manifest = &manifest;
-  const auto hosts = eligibleHosts(inventory, manifest);
-  if (!hosts.empty()) input.host = hosts[0];
-  input.index = index;
-  if (index > 0)
-    for (const Placed& one : examplePlacement(inventory, manifest))
-      if (one.instance.index == index) input.host = one.host;
-  input.host_address = sampleAddress(inventory.findHost(input.host));
-  input.root = inventory.root[0] == '~' ? "/home/user" + inventory.root.substr(1) : inventory.root;
-  input.version = sampleVersion(manifest);
-  input.secrets = placeholderSecrets(definedSecrets(inventory, manifest));
-  input.deploy_hooks = DeployHooks::kInclude;
-  input.peers = samplePeers(inventory, manifest);
-  input.ports = samplePorts(manifest, inventory.ports);
-  for (const ServiceLink& link : manifest.links) {
-    const size_t offset = input.link_ports.size() % inventory.ports.size();
-    input.link_ports[link.name] = static_cast<uint16_t>(inventory.ports.last - offset);
-  }
-  for (const ServiceName& name : manifest.depends_on)
-    if (const Manifest* other = inventory.findService(name))
-      input.endpoints[name] = {sampleEndpoint(inventory, *other)};
-  return input;
 }
 
 }  // namespace cctl

@@ -11,17 +11,11 @@
 #include "model/config/commands.h"
 #include "model/config/inventory.h"
 #include "model/core/endpoint.h"
+#include "model/render/member_lists.h"
 #include "model/render/template.h"
 #include "model/render/variables.h"
 
 namespace cctl {
-
-// A placed instance of the service that is rendered, whether or not it runs.
-struct PeerInstance {
-  int index = 0;
-  HostName host{};
-  std::string address{};  // the host's published address
-};
 
 // All that a rendering depends on. `inventory` and `manifest` must outlive the call only.
 struct RenderInput {
@@ -46,6 +40,7 @@ struct RenderInput {
   SecretValues secrets;
   // All placed instances, this one included; required if usesPeers(). Peers in `facts` win.
   std::vector<PeerInstance> peers;
+  MemberLists members;  // of the services of membersUsedBy()
   // A generation skips pre_deploy and post_deploy, so that it stores no secret that only they use.
   DeployHooks deploy_hooks = DeployHooks::kSkip;
 };
@@ -57,8 +52,8 @@ std::vector<const Vars*> varsOfHost(const Inventory& inventory, const HostName& 
 // host.{name,address,labels.*}, service, version, instance.{name,index}, port.*, release_dir,
 // instance_dir, conf_dir, log_dir, data_dir, vars.* (cluster < group < host < service < `vars_for`;
 // of several groups the last by name wins) and services.NAME, a list of {instance, index, host,
-// address, port.*, version, last}; secret.*; and peers, a list of {instance, index, host, address,
-// port.* (fixed ports only), last}; and connect.NAME.{host,port}.
+// address, port.*, version, first, last}; secret.*; peers and members.NAME (member_lists.h); and
+// connect.NAME.{host,port}.
 TemplateContext buildScope(const RenderInput& input);
 // The same without `vars_for`, so its variables are those of every instance on the host. Hosts keep
 // these for later renderings, which take `vars_for` from their spec.
@@ -72,6 +67,9 @@ std::vector<TemplateText> templateTexts(const Manifest& manifest,
 
 // True if one of these texts names `peers`.
 bool usesPeers(const Manifest& manifest, const std::map<std::string, Template>& templates);
+// The dependencies that they name as `members.NAME`.
+std::vector<ServiceName> membersUsedBy(const Manifest& manifest,
+                                       const std::map<std::string, Template>& templates);
 
 // The scalar variables that decide a section in any of the manifest's templates on this host.
 // `input.facts` must be empty. kShared ignores `vars_for`, as buildSharedScope() does.
@@ -113,7 +111,7 @@ struct Rendered {
   std::vector<std::string> ready_exec;  // of an exec probe; empty otherwise
   std::vector<std::string> live_exec;   // the same for liveness
   // The commands of hooks, `check` and `reload.run`; empty if the manifest has none.
-  std::vector<std::string> pre_deploy, post_deploy, pre_start, check, reload;
+  std::vector<std::string> pre_deploy, post_deploy, pre_start, pre_stop, check, reload;
   std::vector<std::string> dump, load;  // of `backup`
   std::string workdir;                  // absolute; empty: the shim's default
   // The values to mask: those of {{secret.NAME}}, and of the variables that `secrets` names, that

@@ -4,6 +4,7 @@
 #include <nlohmann/json.hpp>
 
 #include "base/append.h"
+#include "model/place/placement.h"
 #include "model/render/member_uses.h"
 #include "model/render/repository.h"
 #include "model/render/template_tags.h"
@@ -54,6 +55,10 @@ SecretSources neededSecrets(const Inventory& inventory, const Manifest& manifest
   if (defined.empty()) return named;
   for (const TemplateText& text : textsWithSecrets(inventory, manifest, deploy_hooks))
     addNamedSecrets(text.text, defined, named);
+  for (const auto& [name, source] : defined)
+    if (source.differsByHost() && named.erase(name) > 0)
+      for (const HostName& host : eligibleHosts(inventory, manifest))
+        named[secretKeyOf(name, host.str())] = source.forHost(host.str());
   return named;
 }
 
@@ -96,7 +101,8 @@ bool namesSecret(std::string_view text) {
 
 SecretValues placeholderSecrets(const SecretSources& sources) {
   SecretValues values;
-  for (const auto& [name, source] : sources) values[name] = fmt::format("(secret {})", name);
+  for (const auto& [name, source] : sources)
+    values[name] = fmt::format("(secret {})", nameInSecretKey(name));
   return values;
 }
 

@@ -10,7 +10,8 @@
 namespace cctl {
 
 // The secrets that the service's templates name, with their sources. The manifest's definition
-// wins over the cluster's. The templates are those of `inventory`.
+// wins over the cluster's. The templates are those of `inventory`. A secret that differs by host
+// has an entry for each host of the service's place.
 SecretSources neededSecrets(const Inventory& inventory, const Manifest& manifest,
                             DeployHooks deploy_hooks = DeployHooks::kInclude);
 

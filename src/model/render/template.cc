@@ -88,7 +88,7 @@ void reportUnknown(const Tag& tag, const Lookup& lookup, Problems& problems) {
   std::string hint = "define it, or remove the tag";
   if (!nearest.empty())
     hint = fmt::format("did you mean \"{}{}\"?", before, nearest);
-  else if (before == "services.")
+  else if (before == "services." || before == "members.")
     hint = "name that service in depends_on";
   else if (before == "connect." || (before.empty() && parts[0] == "connect"))
     hint = "name that link in connect";

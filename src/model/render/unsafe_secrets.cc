@@ -43,12 +43,13 @@ std::vector<BrokenTag> findBrokenTags(const Manifest& manifest,
     const std::string& text = templates.at(file.template_name).text;
     const bool is_xml = file.path.ends_with(".xml");
     for (const Tag& tag : scanTags(text, {}, syntax)) {
-      const auto value = values.find(secretOf(tag));
-      if (value == values.end() || tag.filter != TagFilter::kNone) continue;
+      const std::string secret = secretOf(tag);
+      if (secret.empty() || tag.filter != TagFilter::kNone) continue;
       std::string special = is_xml ? "<&" : "";
       if (isBetweenDoubleQuotes(text, tag)) special += is_xml ? "\"\r\n" : "\"\\\r\n";
-      if (value->second.find_first_of(special) != std::string::npos)
-        broken.push_back({file.template_name, value->first, is_xml ? "xml" : "json"});
+      for (const auto& [key, value] : values)
+        if (nameInSecretKey(key) == secret && value.find_first_of(special) != std::string::npos)
+          broken.push_back({file.template_name, secret, is_xml ? "xml" : "json"});
     }
   }
   return broken;

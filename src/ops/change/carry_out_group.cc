@@ -304,10 +304,20 @@ void runCommandsAfter(GroupRun& run, const Change& change, const std::vector<Pla
 // Some programs, such as Redis, write their first file only when they stop.
 void warnOfLateFiles(Operation& operation, const Planned& planned) {
   const Manifest& manifest = planned.intent.manifest();
+  if (!mayHideState(manifest)) return;
+  FileSurvey survey(operation);
+  if (const std::vector<Move> moves = planned.moves();
+      !moves.empty() && std::ranges::count(planned.intent.hosts, moves.front().from) > 0)
+    if (const std::string files =
+            survey.nameFilesBeside({moves.front().id, moves.front().from}, manifest.shared);
+        !files.empty())
+      operation.warnOnce(manifest.service.str(),
+                         fmt::format("has left {} behind; with `stateful: true`, a move takes its "
+                                     "files along",
+                                     files));
   const Placement overlapping = overlappingIn(planned.plan);
-  if (overlapping.empty() || !mayHideState(manifest) || setsKey(manifest, "upgrade.order")) return;
-  if (const std::string files =
-          FileSurvey(operation).nameFilesBeside(overlapping.front(), manifest.shared);
+  if (overlapping.empty() || setsKey(manifest, "upgrade.order")) return;
+  if (const std::string files = survey.nameFilesBeside(overlapping.front(), manifest.shared);
       !files.empty())
     operation.warnOnce(manifest.service.str(),
                        fmt::format("has written {} during this upgrade, which its new process may "
@@ -322,10 +332,11 @@ void warnAfterRollout(Operation& operation, const WantedService& wanted, const P
     warnOfClosedPorts(operation, wanted, planned.intent);
   }
   warnOfLateFiles(operation, planned);
-  if (planned.intent.setting.context->peers.size() > planned.intent.instances.size() &&
+  const size_t informed = itemsOf<ReloadStep>(planned.plan).size();
+  if (planned.intent.setting.context->peers.size() > planned.intent.instances.size() + informed &&
       !planned.moves().empty())
     operation.events.warning(service.str(),
-                             fmt::format("its other instances still list the old host in `peers`; "
+                             fmt::format("other instances still list the old host in `peers`; "
                                          "'clusterctl apply {}' updates them",
                                          service));
 }

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <nlohmann/json.hpp>
 
+#include "base/append.h"
 #include "model/config/unset_keys.h"
 #include "model/render/render.h"
 #include "model/render/variables.h"
@@ -19,6 +20,7 @@
 #include "ops/placement/scaling.h"
 #include "ops/plan/desired_edits.h"
 #include "ops/plan/targets.h"
+#include "ops/plan/unfit_hosts.h"
 #include "ops/rendering/deployed.h"
 #include "ops/rendering/render_context.h"
 
@@ -93,18 +95,55 @@ Result<void> addContext(Operation& operation, const WantedService& wanted, const
                         Intent& intent) {
   if (wanted.isMove()) {
     intent.setting.values = targetOf(desired, wanted.moves.begin()->first).values;
-    CCTL_TRY(intent.setting, withDeployedContext(operation, intent.setting, intent.instances));
+    const Placement rendered = withMoved(intent.peers, intent.instances);
+    CCTL_TRY(intent.setting, withDeployedContext(operation, intent.setting, rendered));
     return {};
   }
   const auto context = std::make_shared<RenderContext>();
   CCTL_TRY(SecretValues secrets, secretsOfDeploy(operation, wanted, desired, intent.setting));
   CCTL_TRY(context->secrets,
            keepRotatedSecrets(operation, wanted, desired, intent.setting, std::move(secrets)));
-  CCTL_TRY(context->peers,
-           peersFor(operation, *wanted.inventory, wanted.manifest(), intent.instances));
+  CCTL_CHECK(
+      addMemberLists(operation, *wanted.inventory, wanted.manifest(), intent.instances, *context));
   CCTL_TRY(context->variables, keptVariables(operation, wanted, desired, intent));
   intent.setting.context = context;
   return {};
+}
+
+// The instances on a host that lacks its value of a secret stay as they are.
+Result<void> leaveOutHostsWithoutSecrets(Operation& operation, const Desired& desired,
+                                         Intent& intent) {
+  const std::vector<HostName> used = hostsOf(intent.reachable());
+  HostErrors unfit;
+  for (const auto& [host, why] :
+       hostsWithoutSecrets(operation, *intent.setting.inventory, intent.manifest(),
+                           intent.setting.context->secrets))
+    if (std::ranges::count(used, host) > 0)
+      unfit.emplace(host, why.context(host.str()));
+    else if (!intent.isMove())
+      operation.warnOnce(intent.service().str(),
+                         fmt::format("{} cannot take an instance: {}", host, why.message));
+  if (unfit.empty()) return {};
+  const Error refusal =
+      unfit.begin()->second.context(fmt::format("{} was not changed", intent.service()));
+  CCTL_TRY(HostErrors skipped,
+           hostsToSkip(intent.policy(), {.errors = unfit,
+                                         .refusal = refusal,
+                                         .has_other_host = hasOtherHost(intent, desired, unfit)}));
+  intent.unfit.merge(skipped);
+  return {};
+}
+
+// The instances that stay where they are during a move, if their config lists the moved ones.
+Placement findPeers(const WantedService& wanted, const Desired& desired, const Intent& intent) {
+  if (!wanted.isMove() || !usesPeers(wanted.manifest(), wanted.inventory->templates)) return {};
+  const Placement before = placementOf(wanted.service, desired);
+  if (movesBetween(before, intent.instances).empty()) return {};
+  Placement peers = instancesNotIn(before, intent.instances);
+  std::erase_if(peers, [&](const Placed& one) {
+    return std::ranges::count(intent.other_hosts, one.host) == 0 || intent.skips(one.host);
+  });
+  return peers;
 }
 
 Result<SettingsMark> settingsMarkOf(Operation& operation, const WantedService& wanted,
@@ -240,6 +279,9 @@ Result<void> addHosts(Operation& operation, const WantedService& wanted, const D
                   id, host);
   std::vector<HostName> others = eligibleHosts(*wanted.inventory, wanted.manifest());
   for (const std::string& host : desired.left_on) others.emplace_back(host);
+  if (usesPeers(wanted.manifest(), wanted.inventory->templates))
+    operation.fleet.begin(hostsWithInstances(inventory, {wanted.service, desired, {}, {}, {}}),
+                          Need::kShim);
   others = inUseAmong(operation.fleet, {others.begin(), others.end()});
   intent.other_hosts = namesOf(connectedOf(operation.fleet, others));
   return {};
@@ -265,8 +307,7 @@ std::optional<StartBounds> findScaleOut(Operation& operation, const WantedServic
 
 Result<SecretValues> loadSecrets(Operation& operation, const WantedService& wanted) {
   const auto load = [&](DeployHooks hooks) {
-    return secretsFor(operation, *wanted.inventory, wanted.manifest(),
-                      wanted.from_checkout ? SecretsFrom::kSources : SecretsFrom::kHosts, hooks);
+    return secretsFor(operation, *wanted.inventory, wanted.manifest(), wanted.secretsFrom(), hooks);
   };
   CCTL_TRY(SecretValues needed,
            load(wanted.hasHooks() ? DeployHooks::kInclude : DeployHooks::kSkip));
@@ -307,7 +348,9 @@ Result<SeenPlacement> observeIntent(Operation& operation, const WantedService& w
   CCTL_CHECK(addHosts(operation, wanted, desired, placement.before, abandoned, intent));
   intent.scale_out = findScaleOut(operation, wanted, placement, intent);
   CCTL_TRY(intent.settings, settingsMarkOf(operation, wanted, desired));
+  intent.peers = findPeers(wanted, desired, intent);
   CCTL_CHECK(addContext(operation, wanted, desired, intent));
+  CCTL_CHECK(leaveOutHostsWithoutSecrets(operation, desired, intent));
   const std::vector<HostConnection*> targets = targetHosts(operation, intent);
   const std::vector<HostConnection*> hosts = connectedOf(operation.fleet, intent.hosts);
   return SeenPlacement{std::move(intent),

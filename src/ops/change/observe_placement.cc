@@ -15,6 +15,7 @@
 #include "ops/plan/handovers.h"
 #include "ops/plan/ownership.h"
 #include "ops/plan/targets.h"
+#include "ops/secrets/secret_values.h"
 #include "ops/state/supervision.h"
 
 namespace cctl::ops {
@@ -88,19 +89,23 @@ Result<Placement> placeBeside(Placer& p, const Placement& before,
                               const std::set<HostName>& down = {}) {
   const Inventory& inventory = *p.wanted.inventory;
   const Manifest& manifest = p.wanted.manifest();
+  std::set<HostName> without_secrets;
   const auto place = [&](const Occupancy& occupancy) {
     return placeAll({.inventory = inventory,
                      .manifest = manifest,
                      .occupancy = occupancy,
                      .approved = p.wanted.approved,
                      .is_deploy = true,
-                     .scaled = p.scaled},
+                     .scaled = p.scaled,
+                     .without_secrets = without_secrets},
                     before);
   };
   // The other services decide only where new instances go.
   Result<Placing> placing = place(Occupancy());
   if (!placing || !placing->choices.empty()) {
     CCTL_TRY(Occupancy * occupancy, occupancyFor(p));
+    CCTL_TRY(without_secrets,
+             findHostsWithoutSecrets(p.operation, inventory, manifest, p.wanted.secretsFrom()));
     for (const HostName& host : down) occupancy->conditionOf(host).is_down = true;
     chooseBySize(p.operation, inventory, manifest, *occupancy, [&] {
       placing = place(*occupancy);

@@ -92,7 +92,7 @@ std::string nameUncopiedFiles(Operation& operation, FileSurvey& survey, const Pl
         survey.inspect(one, {.instance = operation.ref(one.instance), .lasting = files});
     std::vector<std::string> missing = files;
     std::erase_if(missing, [&](const std::string& file) {
-      return found.lasting_files && std::ranges::count(*found.lasting_files, printable(file)) > 0;
+      return std::ranges::count(found.lasting_files, printable(file)) > 0;
     });
     if (!missing.empty())
       return missing.front() + (missing.size() > 1 ? " and other files there" : "");

@@ -27,6 +27,7 @@
 #include "ops/checkout/checkout.h"
 #include "ops/placement/host_load.h"
 #include "ops/plan/intent.h"
+#include "ops/secrets/secret_values.h"
 
 namespace cctl::ops {
 
@@ -105,6 +106,9 @@ struct WantedService {
   const Manifest& manifest() const { return inventory->services.at(service); }
   bool hasSpec() const { return goal == Goal::kRollOut || goal == Goal::kKeepCanary; }
   bool isMove() const { return !moves.empty(); }
+  SecretsFrom secretsFrom() const {
+    return from_checkout ? SecretsFrom::kSources : SecretsFrom::kHosts;
+  }
   bool isRollback() const { return kind == PlanKind::kRollback; }
   bool isAddition() const { return kind == PlanKind::kAddition; }
   bool hasHooks() const {

@@ -204,10 +204,13 @@ Result<void> markUnreachable(Operation& operation, Occupancy& occupancy) {
 Result<Move> planMove(Operation& operation, Occupancy& occupancy, const Manifest& manifest,
                       const Desired& desired, const Placed& placed,
                       const std::optional<HostName>& to) {
+  CCTL_TRY(const auto without_secrets, findHostsWithoutSecrets(operation, operation.inventory(),
+                                                               manifest, SecretsFrom::kHosts));
   const PlaceInput input{.inventory = operation.inventory(),
                          .manifest = manifest,
                          .occupancy = occupancy,
-                         .scaled = scaledCount(desired, manifest)};
+                         .scaled = scaledCount(desired, manifest),
+                         .without_secrets = without_secrets};
   Result<HostChoice> choice;
   if (to) {
     CCTL_CHECK(checkNewHost(input, placed, *to));

@@ -37,7 +37,7 @@ void reportKept(Operation& operation, const Desired& desired, const GoodSpec& ta
     texts.push_back(std::move(text));
   }
   const bool is_last = keepsLastChange(desired);
-  if (is_last && texts.empty()) {
+  if (is_last && texts.empty() && desired.changes.has_newer_values) {
     names.emplace_back("vars");
     texts.emplace_back("newer variables and secrets");
   }

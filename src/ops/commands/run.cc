@@ -176,7 +176,7 @@ Result<RunCommandOutcome> runCommand(Operation& operation, const RunCommandReque
   const Placed& where = place.where;
   const Version& version = place.version;
   if (!request.inside) CCTL_CHECK(checkDataPresent(operation, manifest, where));
-  CCTL_TRY(context->peers, peersFor(operation, inventory, manifest, placement));
+  CCTL_CHECK(addMemberLists(operation, inventory, manifest, placement, *context));
   CCTL_TRY(const ReleaseSource release, releaseForRun(operation, request, version));
   CCTL_TRY(const OneOffRendering rendering,
            renderForRun(operation, {&inventory, &manifest, version, release.info.digest, context},

@@ -105,13 +105,16 @@ Result<Placement> placeAdded(Operation& operation, const Resizing& resizing,
   CCTL_TRY(const AllDesired all, readAllDesired(operation.registers));
   CCTL_TRY(Occupancy occupancy, occupancyForMoves(operation, all, &resizing.manifest()));
   CCTL_CHECK(markUnreachable(operation, occupancy));
+  CCTL_TRY(const auto without_secrets,
+           findHostsWithoutSecrets(operation, inventory, resizing.manifest(), SecretsFrom::kHosts));
   Result<Placing> placing;
   chooseBySize(operation, inventory, resizing.manifest(), occupancy, [&] {
     placing = placeAll({.inventory = inventory,
                         .manifest = resizing.manifest(),
                         .occupancy = occupancy,
                         .avoided = bad,
-                        .scaled = resizing.outcome.count},
+                        .scaled = resizing.outcome.count,
+                        .without_secrets = without_secrets},
                        before);
     return placing ? placing->chosenHosts() : std::vector<HostName>();
   });

@@ -107,7 +107,8 @@ bool sameLimits(const GenerationSpec& a, const GenerationSpec& b) {
   return a.limit_nofile == b.limit_nofile && a.limit_nproc == b.limit_nproc &&
          a.limit_core == b.limit_core && a.limit_memlock == b.limit_memlock &&
          a.limit_stack == b.limit_stack && a.limit_memory == b.limit_memory &&
-         a.limit_cpu == b.limit_cpu && a.capabilities == b.capabilities;
+         a.limit_cpu == b.limit_cpu && a.scheduling == b.scheduling &&
+         a.capabilities == b.capabilities;
 }
 
 // The rest of the manifest, a word for each part.
@@ -134,6 +135,7 @@ void addSettings(const GenerationSpec& running, const GenerationSpec& fresh, Dif
   say(running.log_mode == fresh.log_mode, "log mode");
   say(running.schedule == fresh.schedule, "schedule");
   say(running.pre_start == fresh.pre_start, "pre_start hook");
+  say(running.pre_stop == fresh.pre_stop, "pre_stop hook");
   say(running.check == fresh.check, "check");
   say(running.reload == fresh.reload && running.reload_signal == fresh.reload_signal, "reload");
   say(running.workdir == fresh.workdir, "workdir");
@@ -241,7 +243,7 @@ GenerationSpec withoutSecrets(GenerationSpec spec) {
   for (std::string& word : spec.ready.argv) hide(word);
   if (spec.live)
     for (std::string& word : spec.live->probe.argv) hide(word);
-  for (auto* command : {&spec.pre_start, &spec.check, &spec.reload})
+  for (auto* command : {&spec.pre_start, &spec.pre_stop, &spec.check, &spec.reload})
     if (*command)
       for (std::string& word : (*command)->argv) hide(word);
   hide(spec.workdir);

@@ -5,6 +5,7 @@ namespace cctl::ops {
 ChangeRecord newRecord(const Operation& operation, std::string action, std::string id) {
   ChangeRecord record;
   record.identity = operation.identity;
+  record.ssh_login = operation.fleet.sshLogin();
   record.command = operation.command;
   record.began = operation.runtime().wall();
   record.id = std::move(id);

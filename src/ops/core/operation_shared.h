@@ -33,6 +33,7 @@ struct SecretAccess {
   struct Resolved {
     std::mutex mutex;
     std::map<std::string, std::string> by_source;
+    std::map<std::string, Error> of_hosts;  // why a host has no value, by source and key
   };
   std::shared_ptr<Resolved> resolved = std::make_shared<Resolved>();
   // If set, a source's command gets the terminal. Called with true before that, and false after.

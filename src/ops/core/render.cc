@@ -89,6 +89,7 @@ void encodeManifest(const Inventory& inventory, const Manifest& manifest,
   spec.limit_core = manifest.limits.core;
   spec.limit_memlock = manifest.limits.memlock;
   spec.limit_stack = manifest.limits.stack;
+  spec.scheduling = manifest.limits.scheduling;
   spec.umask = manifest.umask;
   spec.boot_waits = manifest.boot_waits;
   spec.limit_memory = manifest.limits.memory;
@@ -109,6 +110,20 @@ void encodeManifest(const Inventory& inventory, const Manifest& manifest,
   if (const ServiceName application = inventory.accountOwnerOf(manifest);
       manifest.container && application != manifest.service)
     spec.application = application.str();
+}
+
+// Without `user`, the program must still be able to bind the ports that its manifest declares.
+void allowLowPorts(const Manifest& manifest, protocol::GenerationSpec& spec) {
+  constexpr uint16_t kFirstUnprivileged = 1024;
+  const auto binds_low_port = [](const Port& port) {
+    return !port.socket && port.fixed && *port.fixed < kFirstUnprivileged;
+  };
+  if (!manifest.has_default_user || spec.user.empty() ||
+      std::ranges::none_of(manifest.ports, binds_low_port))
+    return;
+  std::set<std::string> all(spec.capabilities.begin(), spec.capabilities.end());
+  all.insert("net_bind_service");
+  spec.capabilities.assign(all.begin(), all.end());
 }
 
 void encodeCommands(const Manifest& manifest, const Rendered& rendered,
@@ -132,6 +147,7 @@ void encodeCommands(const Manifest& manifest, const Rendered& rendered,
   }
   spec.workdir = rendered.workdir;
   spec.pre_start = timed(manifest.hooks.pre_start, rendered.pre_start);
+  spec.pre_stop = timed(manifest.hooks.pre_stop, rendered.pre_stop);
   spec.check = timed(manifest.check, rendered.check);
   if (!manifest.reload) return;
   spec.reload = timed(manifest.reload->command, rendered.reload);
@@ -158,6 +174,7 @@ Result<protocol::BackupSpec> encodeBackup(const GenerationRequestInput& input,
                                           const Rendered& rendered) {
   const BackupSettings& backup = *input.manifest->backup;
   protocol::BackupSpec spec = encodeBackupSettings(backup, rendered);
+  if (backup.stopsInstance()) spec.min_serving = input.manifest->upgrade.min_serving;
   CCTL_TRY(spec.repository,
            renderRepository(backup.repository, input.inventory->cluster,
                             repositoryOwner(*input.manifest, input.id), input.context->secrets));
@@ -260,11 +277,13 @@ static Result<OneOffRendering> renderWithHooks(const HostConnection& host,
   if (input.context != nullptr) {
     render.secrets = input.context->secrets;
     render.peers = input.context->peers;
+    render.members = input.context->members;
     if (const VariableSet* deployed = variablesOf(input.context->variables, host.name)) {
       render.facts = deployed->facts;
       render.hidden = deployed->hidden;
     }
   }
+  if (input.members != nullptr) render.members = *input.members;
   CCTL_TRY(auto links, linksFor(host, {*input.inventory, *input.manifest, *input.endpoints,
                                        input.facts, input.known_links}));
   for (const protocol::Link& link : links)
@@ -288,6 +307,7 @@ static Result<OneOffRendering> renderWithHooks(const HostConnection& host,
   spec.user = accountOn(host, *input.inventory, *input.manifest);
   encodeManifest(*input.inventory, *input.manifest, spec);
   encodeCommands(*input.manifest, rendered, spec);
+  allowLowPorts(*input.manifest, spec);
   if (input.manifest->hasPrivateNetwork() && !spec.ports.empty())
     spec.container->address = host.published_address;
   spec.private_files = !secretsInFacts(spec.facts).empty();
@@ -356,10 +376,14 @@ Result<protocol::GenerationSpec> renderFirst(const HostConnection& host,
   return renderToday(host, std::move(input), nothing);
 }
 
-Result<Difference> compareWithToday(const HostConnection& host, GenerationRequestInput input,
+Result<Difference> compareWithToday(const HostConnection& host, const GenerationRequestInput& input,
                                     const protocol::GenerationSpec& running) {
-  CCTL_TRY(const protocol::GenerationSpec fresh, renderToday(host, std::move(input), running));
-  return differenceOf(running, fresh);
+  CCTL_TRY(const protocol::GenerationSpec fresh, renderToday(host, input, running));
+  Difference found = differenceOf(running, fresh);
+  for (const ConfigFile& file : input.manifest->config)
+    if (!file.reloads && std::ranges::count(found.files, file.path, &FileDifference::path) > 0)
+      found.config_only = false;
+  return found;
 }
 
 }  // namespace cctl::ops

@@ -32,6 +32,7 @@ struct RenderContext {
   SecretValues secrets{};
   std::vector<PeerInstance> peers{};
   std::vector<VariableSet> variables{};  // as they were deployed; other hosts use the inventory's
+  MemberLists members{};
 };
 
 struct GenerationRequestInput {
@@ -46,6 +47,7 @@ struct GenerationRequestInput {
   std::string facts = {};                  // GenerationSpec::facts of what runs, to go on with them
   const RenderContext* context = nullptr;  // may be null if the templates or `facts` need none
   const std::vector<protocol::Link>* known_links = nullptr;  // see LinkSources::known
+  const MemberLists* members = nullptr;                      // newer than those of `context`
 };
 
 // What the new generations and the commands of one service are rendered from.
@@ -93,7 +95,7 @@ struct OneOffRendering {
 
 // How what runs differs from what would be rendered now.
 [[nodiscard]] Result<Difference> compareWithToday(const HostConnection& host,
-                                                  GenerationRequestInput input,
+                                                  const GenerationRequestInput& input,
                                                   const protocol::GenerationSpec& running);
 
 }  // namespace cctl::ops

@@ -84,6 +84,7 @@ struct Snapshot {
   // Missing from `hosts` although nothing is wrong with them: the command has not asked them, or
   // was interrupted meanwhile.
   std::set<HostName> unasked{};
+  std::vector<ObservedInstance> peers{};  // those of Intent::peers, compared in the same way
 
   // Null unless its host is down, or it answers no witness.
   const Loss* lossOf(const Placed& placed) const;

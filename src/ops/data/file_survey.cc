@@ -26,8 +26,8 @@ std::string FileSurvey::nameFiles(const Placement& instances,
   for (const Placed& one : instances) {
     const protocol::DataInfo found =
         inspect(one, {.instance = operation_.ref(one.instance), .lasting = paths});
-    if (found.lasting_files && !found.lasting_files->empty())
-      texts.push_back(fmt::format("{} on {}", fmt::join(*found.lasting_files, ", "), one.host));
+    if (!found.lasting_files.empty())
+      texts.push_back(fmt::format("{} on {}", fmt::join(found.lasting_files, ", "), one.host));
   }
   return fmt::format("{}", fmt::join(texts, ", and "));
 }
@@ -36,8 +36,8 @@ std::string FileSurvey::nameFilesBeside(const Placed& where,
                                         const std::vector<std::string>& skipped) {
   const protocol::DataInfo found = inspect(
       where, {.instance = operation_.ref(where.instance), .lasting = {"."}, .skipped = skipped});
-  if (!found.lasting_files || found.lasting_files->empty()) return "";
-  return fmt::format("{} on {}", found.lasting_files->front(), where.host);
+  if (found.lasting_files.empty()) return "";
+  return fmt::format("{} on {}", found.lasting_files.front(), where.host);
 }
 
 }  // namespace cctl::ops

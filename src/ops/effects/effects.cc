@@ -1,8 +1,10 @@
 #include "ops/effects/effects.h"
 
 #include <csignal>
+#include <utility>
 
 #include "ops/core/probe.h"
+#include "protocol/pre_stop.h"
 #include "protocol/shim_settings.h"
 
 namespace cctl::ops {
@@ -20,6 +22,17 @@ Result<Reply> sendSlow(HostPool& hosts, const HostName& name, const Request& req
         request, Deadline::in(kUntilHeartbeat), cancel,
         [&](const auto&... /*heartbeat*/) { return guard(); }, kUntilHeartbeat);
   });
+}
+
+// For the heartbeats of a stop, which may take minutes.
+Effects::Guard reportSlowStop(const Operation& operation, const Placed& where) {
+  return [&operation, where, is_reported = false]() mutable -> Result<void> {
+    if (!std::exchange(is_reported, true))
+      operation.events.phase(
+          fmt::format("waiting for {} on {} to exit; `stop.grace` sets when it is killed",
+                      where.instance, where.host));
+    return {};
+  };
 }
 
 // Rewrites a register unchanged. A paused command that has read the old revision then fails to
@@ -73,11 +86,18 @@ Result<protocol::StartReply> Effects::restart(const Placed& where,
   return sendSlow<protocol::StartReply>(operation_.fleet, where.host, request, cancel);
 }
 
+Result<void> Effects::preStop(const Placed& where, int generation) const {
+  const protocol::PreStopRequest request{operation_.ref(where.instance), generation, caller()};
+  CCTL_CHECK(sendSlow<protocol::Empty>(operation_.fleet, where.host, request, operation_.cancel));
+  return {};
+}
+
 Result<protocol::StopReply> Effects::stop(const Placed& where, int generation, int back_to,
                                           bool in_handover) const {
   const protocol::StopRequest request{
       operation_.ref(where.instance), generation, false, caller(), back_to, in_handover};
-  return sendSlow<protocol::StopReply>(operation_.fleet, where.host, request, nullptr);
+  return sendSlow<protocol::StopReply>(operation_.fleet, where.host, request, nullptr,
+                                       reportSlowStop(operation_, where));
 }
 
 Result<protocol::StopReply> Effects::stopAfterRun(const Placed& where, int generation) const {
@@ -93,7 +113,8 @@ Result<protocol::StopReply> Effects::hold(const Placed& where, const CancelToken
                                           const std::string& by) const {
   protocol::StopRequest request{operation_.ref(where.instance), 0, true, caller()};
   if (!by.empty()) request.caller = {by, "its host had lost that it was stopped", token_};
-  return sendSlow<protocol::StopReply>(operation_.fleet, where.host, request, cancel);
+  return sendSlow<protocol::StopReply>(operation_.fleet, where.host, request, cancel,
+                                       reportSlowStop(operation_, where));
 }
 
 Result<protocol::StopReply> Effects::remove(const Placed& where, bool data_moved) const {

@@ -60,6 +60,8 @@ class Effects {
   [[nodiscard]] Result<protocol::StartReply> restart(
       const Placed& where, const protocol::GenerationSpec* files = nullptr,
       const CancelToken* cancel = nullptr) const;
+  // kFailed if the generation's hook fails.
+  [[nodiscard]] Result<void> preStop(const Placed& where, int generation) const;
   // Stops one generation. A boot then starts `back_to`, if no other generation runs.
   [[nodiscard]] Result<protocol::StopReply> stop(const Placed& where, int generation,
                                                  int back_to = 0, bool in_handover = false) const;

@@ -4,6 +4,7 @@
 #include <deque>
 
 #include "base/append.h"
+#include "model/core/node_set.h"
 #include "model/core/primary.h"
 #include "ops/advice/remedies.h"
 #include "ops/checkout/checkout.h"
@@ -36,6 +37,10 @@ Result<void> compareWith(Operation& operation, const Intent& intent,
     return is_reachable.contains(one.id) ? !is_reachable.at(one.id) : intent.isMove();
   });
   CCTL_CHECK(compareWithToday(operation, intent.setting, endpoints, snapshot.compared));
+  for (const auto& [id, host] : intent.peers)
+    if (const protocol::InstanceStatus* status = snapshot.current(host, id.index))
+      snapshot.peers.push_back(observedFrom(host, *status));
+  CCTL_CHECK(compareWithToday(operation, intent.setting, endpoints, snapshot.peers));
   for (const auto& [id, name] : intent.reachable()) {
     if (snapshot.current(name, id.index) != nullptr) continue;
     CCTL_TRY(const HostConnection* host, operation.fleet.await(name));
@@ -356,6 +361,13 @@ Result<Planned> planIntent(Operation& operation, Intent intent,
   for (const DisturbedWork& work : findDisturbedWork(planned.snapshot.generations(), planned.plan))
     operation.warnOnce(work.where.instance.text(),
                        disturbanceText(work, planned.intent.manifest()));
+  if (!planned.plan.uninformed.empty())
+    operation.warnOnce(
+        planned.intent.service().str(),
+        fmt::format(
+            "{} cannot reload the new `peers`, so the new member starts before they know it{}",
+            foldNames(planned.plan.uninformed),
+            planned.intent.manifest().reload ? "" : "; set `reload` if the program can"));
   // decide_checks.cc has the following checks for a rollout
   if (planned.intent.isRollout()) return planned;
   CCTL_CHECK(checkMembersAllow(planned));

@@ -8,6 +8,7 @@
 #include "ops/core/probe.h"
 #include "ops/engine/steps.h"
 #include "ops/ingress/answer_watch.h"
+#include "ops/plan/pre_stops.h"
 #include "ops/plan/undo_order.h"
 #include "ops/serving/joint_turn.h"
 #include "ops/serving_checks/lapses.h"
@@ -107,12 +108,29 @@ bool isCoveredByStart(const Wave& wave, size_t index) {
   return start != nullptr && start->publishes;
 }
 
+// A failed instance is skipped by the step, and so keeps its role.
+Result<void> handOverBefore(const Execution& run, const Step& planned, Progress& progress) {
+  if (progress.pre_stops.empty()) return {};
+  const Step step = without(planned, progress.failed());
+  std::vector<OldGeneration> leaving;
+  std::erase_if(progress.pre_stops, [&](const OldGeneration& old) {
+    if (!takesOutOfService(step, old, progress.results)) return false;
+    leaving.push_back(old);
+    return true;
+  });
+  if (leaving.empty()) return {};
+  run.operation.reached("pre_stop");
+  advance(progress, runPreStops(run, leaving));
+  return checkNotInterrupted(run, progress);
+}
+
 Result<void> executeStep(const Execution& run, const Wave& wave, size_t index, Progress& progress) {
   const Step& planned = wave.steps[index];
   if (isEmpty(without(planned, progress.failed())) || isCoveredByStart(wave, index)) return {};
   run.operation.reached(stepName(planned));
   CCTL_CHECK(checkNotInterrupted(run, progress));
   if (run.lease != nullptr && !run.lease->regain()) return fail(run.lease->lost());
+  CCTL_CHECK(handOverBefore(run, planned, progress));
   CCTL_CHECK(performAndAdvance(run, checkBefore(planned, progress), progress));
   progress.done.push_back(without(planned, progress.failed()));
   return isCoveredByNext(wave, index, progress) ? Result<void>()
@@ -200,8 +218,10 @@ Result<void> executeWhenSpared(const Execution& run, const Wave& wave, AnswerWat
   std::optional<Timer> end;
   for (std::string reported; !progress.spent;) {
     beginWave(progress, wave);
+    std::vector<OldGeneration> pre_stops = progress.pre_stops;
     CCTL_TRY(const std::optional<Shortfall> shortfall, executeSteps(run, wave, answers, progress));
     if (!shortfall) break;
+    progress.pre_stops = std::move(pre_stops);  // they serve again, and may get their roles back
     if (progress.done.size() > progress.wave_start)
       executeUndo(run, planUndo(progress, progress.wave_start), progress);
     CCTL_CHECK(containSetbacks(run, progress, false));
@@ -293,6 +313,7 @@ Result<void> awaitMembers(const Execution& run, Plan& plan, size_t next, Progres
 
 Result<void> executeAll(const Execution& run, Plan plan, Progress& progress) {
   progress.first_there.insert(plan.first_there.begin(), plan.first_there.end());
+  progress.pre_stops = plan.pre_stops;
   progress.is_undoable = false;
   // A failover runs one plan per instance, and restores no endpoints.
   if (run.lease != nullptr && !run.push_moved) CCTL_CHECK(observeBefore(run, plan, progress));

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "ops/engine/executor.h"
+#include "ops/plan/pre_stops.h"
 #include "ops/serving/replica_members.h"
 
 namespace cctl::ops {
@@ -20,9 +21,12 @@ Result<void> runBatch(const Execution& run, const Snapshot& snapshot, OnChange a
   Plan plan = planReconfigure(snapshot, run.manifest().upgrade, step);
   if (run.manifest().isReplicaSet() && action == OnChange::kRestart)
     plan = forReplicaSet(std::move(plan), {});
+  if (!step.is_rollback) plan.pre_stops = findPreStops(snapshot);
   Progress progress = execute(run, plan);
   if (progress.error) executeUndo(run, planUndo(progress, 0), progress);
   const Results& results = progress.results;
+  for (const InstanceFailure& one : results.late_failures)
+    run.operation.events.warning(one.id.text(), one.problem);
   for (const InstanceId& id : results.signalled) followed.behind.erase(id);
   followed.down.insert(results.down.begin(), results.down.end());
   for (const InstanceFailure& one : results.failures)

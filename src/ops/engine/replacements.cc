@@ -13,6 +13,7 @@
 #include "ops/plan/handovers.h"
 #include "ops/plan/targets.h"
 #include "ops/rendering/deployed.h"
+#include "ops/secrets/secret_values.h"
 #include "ops/state/supervision.h"
 
 namespace cctl::ops {
@@ -155,10 +156,16 @@ Result<FailoverTargets> reserveTargets(Operation& operation, const RunSetting& c
                                        const std::set<HostName>& drained) {
   const Manifest& manifest = *current.manifest;
   const Footprint footprint = footprintOf(manifest);
+  CCTL_TRY(const auto without_secrets,
+           findHostsWithoutSecrets(operation, *current.inventory, manifest, SecretsFrom::kHosts));
   FailoverTargets targets;
   std::vector<Shortage> shortages;
   const auto choose = [&](const Occupancy& occupancy) {
-    targets = chooseFailoverTargets({*current.inventory, manifest, occupancy, setting.failed_on},
+    targets = chooseFailoverTargets({.inventory = *current.inventory,
+                                     .manifest = manifest,
+                                     .occupancy = occupancy,
+                                     .avoided = setting.failed_on,
+                                     .without_secrets = without_secrets},
                                     placement, lost);
     Placement moved;
     for (const HostChoice& choice : targets.choices) moved.push_back(choice.placed);

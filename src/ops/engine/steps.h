@@ -66,6 +66,8 @@ StepResult perform(const Execution& run, const SignalStep& step, const Progress&
 StepResult perform(const Execution& run, const ForgetStep& step, const Progress& progress);
 StepResult perform(const Execution& run, const DiscardStep& step, const Progress& progress);
 StepResult perform(const Execution& run, const CopyDataStep& step, const Progress& progress);
+// A hook that fails stops nothing.
+StepResult runPreStops(const Execution& run, const std::vector<OldGeneration>& leaving);
 
 // With a lock, an interrupt must not end a wait for an instance, which would stay withdrawn.
 inline const CancelToken* cancelWithoutLock(const Execution& run) {

@@ -1,6 +1,7 @@
 // The steps that move clients: they publish, withdraw and drain.
 #include <algorithm>
 
+#include "base/append.h"
 #include "model/core/primary.h"
 #include "ops/core/contacts.h"
 #include "ops/core/probe.h"
@@ -123,10 +124,12 @@ Result<void> commitMoves(const Execution& run, const CommitMoveStep& step, const
                          StepResult& result) {
   result.results.handed_over = step.items;
   result.committed = instancesOf(step.items);
+  appendTo(result.committed, step.informed);
   CCTL_CHECK(recordEdit(run.operation, run.service(), recordMoves(step.items)));
   for (const Move& move : step.items)
     if (step.source_is_stopped) CCTL_CHECK(endHandover(run, move, progress));
-  CCTL_TRY(const std::vector<Endpoint> endpoints, endpointsOf(run, result.committed, progress));
+  CCTL_TRY(const std::vector<Endpoint> endpoints,
+           endpointsOf(run, instancesOf(step.items), progress));
   if (endpoints.empty()) return {};
   run.operation.reached("publish");
   if (!run.push_moved) return publishEntries(run, endpoints, Why::kChanged);

@@ -36,10 +36,10 @@ bool hasOnlyExitedCleanly(const protocol::InstanceStatus& status) {
 std::optional<InstanceFailure> findImpairment(const InstanceId& id, const Running& running,
                                               const protocol::InstanceStatus& status,
                                               const ServiceState& before) {
-  if (running.was_impaired || !status.isImpaired()) return std::nullopt;
+  if (running.was_impaired) return std::nullopt;
   if (status.isRestartDue())
     return InstanceFailure{id, running.host, "was ready, and is above restart.memory", status.note};
-  if (before.lapsed.contains(id)) return std::nullopt;
+  if (!status.failsRepeatedCheck() || before.lapsed.contains(id)) return std::nullopt;
   return InstanceFailure{id, running.host, "was ready, and now fails its readiness check",
                          status.failing_check->answer};
 }

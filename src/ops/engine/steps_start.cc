@@ -196,8 +196,11 @@ Result<protocol::GenerationSpec> renderFor(const Execution& run, const Placed& w
                                            const EndpointsByService& endpoints) {
   CCTL_TRY(const RunSetting setting, withDeployedContext(run.operation, run.setting, {where}));
   CCTL_TRY(const HostConnection* host, run.operation.fleet.await(where.host));
-  CCTL_TRY(auto spec,
-           renderGeneration(*host, setting.inputFor(where.instance, endpoints, generation, ports)));
+  CCTL_TRY(const MemberLists members,
+           membersFor(run.operation, *setting.inventory, run.manifest(), endpoints));
+  GenerationRequestInput input = setting.inputFor(where.instance, endpoints, generation, ports);
+  input.members = &members;
+  CCTL_TRY(auto spec, renderGeneration(*host, input));
   CCTL_CHECK(chooseOutbound(run.operation, *host, run.lease != nullptr, spec));
   if (run.lease != nullptr) CCTL_CHECK(choosePreviousAssets(run.operation, spec));
   CCTL_CHECK(prepareOutbound(run.operation, *host, spec));

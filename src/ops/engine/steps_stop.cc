@@ -53,7 +53,24 @@ InstanceFailure cutSaveOf(const Placed& where) {
           .problem =
               "it was killed 5 minutes after its stop signal, so it may not have saved its "
               "data; make it exit on `stop.signal`, or set `stop.grace`",
-          .is_renewed = true};
+          .is_renewed = true,
+          .is_of_stop = true};
+}
+
+// A lost host fails the steps that follow.
+StepResult runPreStops(const Execution& run, const std::vector<OldGeneration>& leaving) {
+  const auto ran = doForEach(run.operation.fleet, leaving, [&](const OldGeneration& old) {
+    run.operation.events.step(old.id.text(), fmt::format("running pre_stop on {}", old.host));
+    return run.effects.preStop(old.place(), old.generation);
+  });
+  StepResult result;
+  for (size_t i = 0; i < ran.size(); ++i) {
+    if (ran[i] || ran[i].error().code != Code::kFailed) continue;
+    InstanceFailure& failure = result.results.late_failures.emplace_back(
+        failureOf(leaving[i].id, leaving[i].host, ran[i].error()));
+    failure.is_renewed = failure.is_of_stop = true;
+  }
+  return result;
 }
 
 StepResult perform(const Execution& run, const MarkStep& step, const Progress& /*progress*/) {

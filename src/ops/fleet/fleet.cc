@@ -501,6 +501,15 @@ bool Fleet::isWatched() const {
   return isAnyWatched();
 }
 
+std::string Fleet::sshLogin() const {
+  const std::lock_guard lock(mutex_);
+  for (const HostName& host : inventory_.host_order)
+    if (const auto slot = slots_.find(host);
+        slot != slots_.end() && slot->second.done && slot->second.connection->link)
+      return slot->second.connection->linkInfo().user;
+  return "";
+}
+
 void Fleet::abandonIfSilent(const HostName& host, const Error& why) {
   std::unique_lock lock(mutex_);
   const auto slot = slots_.find(host);

@@ -78,6 +78,7 @@ class Fleet final : public HostPool {
   // once, when a host is slow and a master watches the others.
   void skipKnownDown(std::function<std::map<HostName, Error>()> find);
   bool isWatched() const override;
+  std::string sshLogin() const override;
   void abandonIfSilent(const HostName& host, const Error& why) override;
   void abandonHung(Millis patience) override;
   // What it was begun with, or raised to.

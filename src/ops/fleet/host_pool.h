@@ -110,6 +110,8 @@ class HostPool {
   virtual bool noteLost(const std::vector<HostConnection*>& hosts) = 0;
   // Whether a master watches one of the connected hosts, and this pool is not its own.
   virtual bool isWatched() const { return false; }
+  // The user as whom this command has logged in to the first host; empty in a master.
+  virtual std::string sshLogin() const { return ""; }
   // Unless the host answers at once: fails its requests, and every later await(), with `why`.
   virtual void abandonIfSilent(const HostName& /*host*/, const Error& /*why*/) {}
   // Call it every second. It pings the shims that owe an answer, and abandons in the same way those

@@ -41,7 +41,8 @@ bool mustNotReturn(const Desired& desired, const Endpoint& endpoint) {
 Drift switched(Endpoint endpoint, Sight because, Millis due_in = Millis(0)) {
   endpoint.state = because == Sight::kReady ? EndpointState::kReady : EndpointState::kUnhealthy;
   endpoint.silent = false;
-  endpoint.degraded = because == Sight::kLapsed || because == Sight::kRestartDue;
+  endpoint.degraded =
+      because == Sight::kLapsed || because == Sight::kRestartDue || because == Sight::kBackupDue;
   return {.kind = Wrong::kHealth,
           .id = endpoint.instance,
           .host = endpoint.host,

@@ -6,6 +6,7 @@
 #include "model/plan/first_batch.h"
 #include "ops/plan/find_drift.h"
 #include "ops/plan/handovers.h"
+#include "ops/plan/pre_stops.h"
 #include "ops/serving/availability.h"
 #include "ops/serving/instance_drain.h"
 
@@ -205,6 +206,10 @@ PlanInput planInputOf(const Snapshot& snapshot, const Intent& intent) {
   if (!intent.isMove()) input.batch = batchRuleOf(intent);
   input.batch.grows &=
       std::ranges::none_of(snapshot.compared, &ObservedInstance::has_lasting_files);
+  if (intent.setting.context && !intent.setting.context->peers.empty())
+    for (const auto& [id, host] : input.placement)
+      if (!isPlacedOn(snapshot.desired, id.index, host)) input.joining.insert(id);
+  input.peers = snapshot.peers;
   input.canary_only = intent.canary_only;
   if (input.canary_only && !intent.force && !snapshot.desired.rolling_to.empty())
     for (const ObservedInstance& one : snapshot.compared)
@@ -245,6 +250,7 @@ Plan planChange(const Snapshot& snapshot, const Intent& intent) {
   plan.before = before;
   plan.heeds_lapses = heedsLapses(intent);
   plan.resumes = intent.resumes;
+  plan.pre_stops = findPreStops(snapshot, intent);
   if (is_guarded) guardWaves(manifest, findServing(snapshot), plan);
   return plan;
 }

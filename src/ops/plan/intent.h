@@ -66,6 +66,7 @@ struct Intent {
   bool stateful = false;
   std::set<int> released{};  // were stopped for a drained host, which they now leave
   std::map<InstanceId, Handover> handovers{};
+  Placement peers{};             // of a move: the reachable others, if their config lists `peers`
   Placement awaiting_restore{};  // are placed, but not started, or in a replica set not published
   // If set, it ends once so many instances have the new spec, and leaves the rollout open.
   std::optional<size_t> canary_only{};

@@ -24,6 +24,7 @@ struct InstanceFailure {
   Error cause{};                           // if a request has failed
   bool is_renewed = false;                 // it keeps its new generation
   bool exceeds_budget = false;             // only a recovery has gone on past it
+  bool is_of_stop = false;                 // only its stop was not clean; the change went on
   std::string text() const { return fmt::format("{} on {}: {}", id, host, problem); }
 };
 // For a request to its host that ended in `error`, or a start that did not make it ready.
@@ -95,9 +96,10 @@ struct Progress {
   std::map<size_t, std::vector<OldGeneration>> replaced;  // by wave_start
   Placement discarded_alone;      // failed, and still known to a host that had no such instance
   std::set<InstanceId> standbys;  // that were ready when the current wave began
-  std::map<InstanceId, size_t> keeps;  // Wave::keeps, by the instances that the wave publishes
-  bool heeds_lapses = false;           // see Plan
-  bool fails_visitors = false;         // `upgrade.errors` has ended the plan
+  std::map<InstanceId, size_t> keeps;    // Wave::keeps, by the instances that the wave publishes
+  bool heeds_lapses = false;             // see Plan
+  bool fails_visitors = false;           // `upgrade.errors` has ended the plan
+  std::vector<OldGeneration> pre_stops;  // of Plan::pre_stops, those that have not run
   Results results;
 
   std::optional<Error> error;      // ended the plan early
@@ -130,7 +132,7 @@ struct PlanOutcome {
   bool unrecorded = false;       // it went through, but `error` kept it from being committed
   bool ended_in_watch = false;   // it is committed, and `error` is that of the watch afterwards
 
-  bool failedAt(const Placed& place) const;
+  bool failedAt(const Placed& place) const;  // a stop that was not clean does not count
 };
 
 }  // namespace cctl::ops

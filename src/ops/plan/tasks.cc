@@ -24,12 +24,11 @@ void addRelations(const Inventory& inventory, const Manifest& manifest, Relation
   relations.shares[service].insert(inventory.applicationOf(service));
   if (manifest.isGuest()) relations.shares[service].insert(manifest.data_of);
   if (manifest.depends_on.empty()) return;
-  const std::set<std::string> named =
-      membersNamedIn(templateTexts(manifest, inventory.templates), "services");
+  const std::vector<TemplateText> texts = templateTexts(manifest, inventory.templates);
   for (const ServiceName& needed : manifest.depends_on) {
     const OnChange action = actionFor(manifest, needed);
     relations.needs[service].insert(needed);
-    if (action != OnChange::kNone || named.contains(needed.str()))
+    if (action != OnChange::kNone || mayListInstances(texts, needed))
       relations.renders[needed].insert(service);
     if (action == OnChange::kRestart) relations.restarts[needed].insert(service);
   }

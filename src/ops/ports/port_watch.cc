@@ -7,6 +7,7 @@ namespace {
 
 // A little less than the time between the heartbeats of a start, so that each heartbeat polls.
 constexpr Millis kPollPortsEvery{1'500};
+constexpr Millis kUsualStart{10'000};
 
 }  // namespace
 
@@ -38,6 +39,12 @@ void PortWatch::poll() {
   for (const auto& [port, hint] : hints_)
     if (before.contains(port) && before.at(port) == hint && isNews(port, hint))
       operation_.events.warning(endpoint_.instance.text(), "so far, " + hint);
+  if (hints_.empty() && manifest_.health.awaits_listener && polled_at_ >= kUsualStart &&
+      operation_.reported->isNew(fmt::format("{} listens nowhere", manifest_.service)))
+    operation_.events.phase(
+        fmt::format("waiting for {} to listen on a port; if it opens none, write `health: {{ready: "
+                    "off}}`",
+                    endpoint_.instance));
 }
 
 // Whether this hint is new. All instances of a service would say the same, so only the first one

@@ -1,5 +1,4 @@
-// Asks the hosts for the clients that have no open connection: see protocol/client_traces.h. Shims
-// before 0.9.0 are not asked.
+// Asks the hosts for the clients that have no open connection: see protocol/client_traces.h.
 #pragma once
 
 #include "ops/core/operation.h"

@@ -26,8 +26,8 @@ Result<protocol::GenerationSpec> renderInPlaceOf(Operation& operation, const Man
   CCTL_TRY(const Desired desired, readDesired(operation.registers, manifest.service));
   CCTL_TRY(const HostConnection* host, operation.fleet.await(placed.host));
   RenderContext outside{.secrets = std::move(secrets)};
-  CCTL_TRY(outside.peers, peersFor(operation, operation.inventory(), manifest,
-                                   placementOf(manifest.service, desired)));
+  CCTL_CHECK(addMemberLists(operation, operation.inventory(), manifest,
+                            placementOf(manifest.service, desired), outside));
   return renderToday(*host,
                      {.inventory = &operation.inventory(),
                       .manifest = &manifest,
@@ -49,7 +49,8 @@ SecretValues secretsAtHand(const Operation& operation, const Manifest& manifest,
   for (const auto& [name, source] : needed)
     if (const auto value = readSecretAtHand(name, source, inventory.directory))
       values[name] = *value;
-  values.merge(placeholderSecrets(needed));
+  for (const auto& [key, placeholder] : placeholderSecrets(needed))
+    values.try_emplace(nameInSecretKey(key), placeholder);
   return values;
 }
 

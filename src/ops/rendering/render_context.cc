@@ -1,5 +1,7 @@
 #include "ops/rendering/render_context.h"
 
+#include "base/append.h"
+#include "ops/artifacts/specs.h"
 #include "ops/checkout/inventory_commit.h"
 #include "ops/fleet/fixed_address.h"
 #include "ops/plan/handovers.h"
@@ -21,26 +23,69 @@ Result<std::string> addressOfPeer(Operation& operation, const Placed& peer) {
   if (known != nullptr)
     if (auto address = known->publishedAddress()) return std::move(*address);
   return fail(Code::kUnreachable,
-              "cannot render `peers`: {} is placed on {}, which cannot be reached and has no known "
-              "address; set "
-              "`advertise` for that host",
+              "cannot render a list of instances: {} is placed on {}, which cannot be reached and "
+              "has no known address; set `advertise` for that host",
               peer.instance, peer.host);
 }
 
-}  // namespace
-
-Result<std::vector<PeerInstance>> peersFor(Operation& operation, const Inventory& inventory,
-                                           const Manifest& manifest, const Placement& placement) {
-  std::vector<PeerInstance> peers;
-  if (!usesPeers(manifest, inventory.templates)) return peers;
+Result<std::vector<PeerInstance>> withAddresses(Operation& operation, const Placement& placement) {
   for (const Placed& placed : placement)
     if (operation.inventory().findHost(placed.host) != nullptr)
       operation.fleet.begin({placed.host}, Need::kShim);
+  std::vector<PeerInstance> peers;
   for (const Placed& placed : placement) {
     CCTL_TRY(std::string address, addressOfPeer(operation, placed));
     peers.push_back({placed.instance.index, placed.host, std::move(address)});
   }
   return peers;
+}
+
+// Only the hosts of unpublished members are asked for their addresses.
+Result<MemberList> membersOf(Operation& operation, const ServiceName& service,
+                             const std::vector<Endpoint>& published) {
+  CCTL_TRY(const Desired desired, readDesired(operation.registers, service));
+  MemberList members;
+  Placement unpublished;
+  for (const Placed& one : placementOf(service, desired))
+    if (const auto found = std::ranges::find(published, one.instance, &Endpoint::instance);
+        found != published.end())
+      members.instances.push_back({one.instance.index, found->host, found->address});
+    else
+      unpublished.push_back(one);
+  CCTL_TRY(const auto others, withAddresses(operation, unpublished));
+  appendTo(members.instances, others);
+  std::optional<Spec> deployed;
+  if (!desired.spec_digest.empty()) {
+    CCTL_TRY(deployed,
+             fetchSpecIfEdited(operation, service, Version(desired.version), desired.spec_digest));
+  }
+  if (const Manifest* manifest =
+          deployed ? &deployed->manifest : operation.inventory().findService(service))
+    members.fixed_ports = fixedPortsOf(*manifest);
+  return members;
+}
+
+}  // namespace
+
+Result<MemberLists> membersFor(Operation& operation, const Inventory& inventory,
+                               const Manifest& manifest, const EndpointsByService& endpoints) {
+  MemberLists lists;
+  for (const ServiceName& service : membersUsedBy(manifest, inventory.templates)) {
+    CCTL_TRY(lists[service], membersOf(operation, service, endpoints.at(service)));
+  }
+  return lists;
+}
+
+Result<void> addMemberLists(Operation& operation, const Inventory& inventory,
+                            const Manifest& manifest, const Placement& placement,
+                            RenderContext& context) {
+  if (usesPeers(manifest, inventory.templates)) {
+    CCTL_TRY(context.peers, withAddresses(operation, placement));
+  }
+  if (membersUsedBy(manifest, inventory.templates).empty()) return {};
+  CCTL_TRY(const EndpointsByService endpoints, endpointsFor(operation.registers, manifest));
+  CCTL_TRY(context.members, membersFor(operation, inventory, manifest, endpoints));
+  return {};
 }
 
 Result<RunSetting> withDeployedContext(Operation& operation, RunSetting setting,
@@ -61,10 +106,12 @@ Result<RunSetting> withDeployedContext(Operation& operation, RunSetting setting,
   }
   context->secrets = std::move(values.secrets);
   context->variables = std::move(values.variables);
-  if (!usesPeers(manifest, inventory.templates)) return setting;
-  CCTL_TRY(const Desired desired, readDesired(operation.registers, manifest.service));
-  CCTL_TRY(context->peers, peersFor(operation, inventory, manifest,
-                                    withMoved(placementOf(manifest.service, desired), instances)));
+  Placement placement;
+  if (usesPeers(manifest, inventory.templates)) {
+    CCTL_TRY(const Desired desired, readDesired(operation.registers, manifest.service));
+    placement = withMoved(placementOf(manifest.service, desired), instances);
+  }
+  CCTL_CHECK(addMemberLists(operation, inventory, manifest, placement, *context));
   return setting;
 }
 

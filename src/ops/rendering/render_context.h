@@ -1,4 +1,5 @@
-// Collects the secrets, variables and peers that a rendering needs from outside the inventory.
+// Collects the secrets, variables, peers and members that a rendering needs from outside the
+// inventory.
 #pragma once
 
 #include "ops/core/render.h"
@@ -6,12 +7,17 @@
 
 namespace cctl::ops {
 
-// The values of `peers` in the service's templates; empty unless they use it. `placement` must have
-// all instances. kUnreachable if the address of a host is unknown.
-[[nodiscard]] Result<std::vector<PeerInstance>> peersFor(Operation& operation,
-                                                         const Inventory& inventory,
-                                                         const Manifest& manifest,
-                                                         const Placement& placement);
+// The values of `members.NAME` that the service's templates use. An instance counts on its new host
+// once `endpoints` has it there.
+[[nodiscard]] Result<MemberLists> membersFor(Operation& operation, const Inventory& inventory,
+                                             const Manifest& manifest,
+                                             const EndpointsByService& endpoints);
+
+// Gives `context` those, and `peers` if the templates use it. `placement` must have all instances.
+// kUnreachable if the address of a host is unknown.
+[[nodiscard]] Result<void> addMemberLists(Operation& operation, const Inventory& inventory,
+                                          const Manifest& manifest, const Placement& placement,
+                                          RenderContext& context);
 
 // Gives `setting` the context of deployed instances, whose hosts may be new to them: the secrets
 // and variables that hosts keep, and the registry's placement with these instances there. It asks

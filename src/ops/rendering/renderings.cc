@@ -5,6 +5,7 @@
 #include "ops/artifacts/specs.h"
 #include "ops/core/observe.h"
 #include "ops/plan/dependent_plan.h"
+#include "ops/rendering/render_context.h"
 #include "protocol/needs.h"
 #include "protocol/shim_settings.h"
 
@@ -35,6 +36,9 @@ Result<protocol::GenerationSpec> renderAgain(Operation& operation, const Manifes
   } else if (spec.error().code != Code::kNotFound) {
     return fail(spec.error());
   }
+  CCTL_TRY(const MemberLists members,
+           membersFor(operation, *input.inventory, *input.manifest, *input.endpoints));
+  input.members = &members;
   CCTL_TRY(const HostConnection* connection, operation.fleet.await(host));
   CCTL_TRY(protocol::GenerationSpec fresh, renderGeneration(*connection, input));
   std::set<std::string> secrets(fresh.secrets.begin(), fresh.secrets.end());
@@ -42,12 +46,15 @@ Result<protocol::GenerationSpec> renderAgain(Operation& operation, const Manifes
   fresh.secrets.assign(secrets.begin(), secrets.end());
   fresh.backup = running.backup;
   fresh.start_timeout = running.start_timeout;
-  return protocol::withShimSettings(std::move(fresh), running);
+  const auto pre_stop = fresh.pre_stop;  // it may list endpoints
+  fresh = protocol::withShimSettings(std::move(fresh), running);
+  fresh.pre_stop = pre_stop;
+  return fresh;
 }
 
 bool seesTheSame(const protocol::GenerationSpec& a, const protocol::GenerationSpec& b) {
   return a.config == b.config && a.argv == b.argv && a.env == b.env && a.check == b.check &&
-         a.reload == b.reload && a.pre_start == b.pre_start;
+         a.reload == b.reload && a.pre_start == b.pre_start && a.pre_stop == b.pre_stop;
 }
 
 Result<std::vector<Result<size_t>>> countChanges(Operation& operation, const Manifest& manifest,

@@ -37,8 +37,15 @@ RolloutValues decodeValues(const Json& json) {
 
 }  // namespace
 
-RolloutValues RolloutValues::partFor(const HostName& host) const {
+bool keepsKey(const HostName& host, const std::set<HostName>& masters, const std::string& key) {
+  const std::string owner = hostInSecretKey(key);
+  return owner.empty() || owner == host.str() || masters.contains(host);
+}
+
+RolloutValues RolloutValues::partFor(const HostName& host,
+                                     const std::set<HostName>& masters) const {
   RolloutValues part{revision, secrets, {}, uses_variables};
+  std::erase_if(part.secrets, [&](const auto& one) { return !keepsKey(host, masters, one.first); });
   if (const VariableSet* own = variablesOf(variables, host)) part.variables = {*own};
   return part;
 }
@@ -79,14 +86,14 @@ Result<KeptValues> decodeKept(protocol::StoredSecrets stored) {
 
 // `wanted` may lack the secrets that only hooks use.
 Sameness compareRevision(const RolloutValues& wanted, const std::string& revision,
-                         const std::set<HostName>& keepers,
+                         const std::set<HostName>& keepers, const std::set<HostName>& masters,
                          const std::map<HostName, KeptValues>& kept) {
   bool is_found = false;
   std::vector<VariableSet> known;
   for (const auto& [host, all] : kept) {
     const RolloutValues* values = all.find(revision);
     if (values == nullptr) continue;
-    if (!std::ranges::includes(values->secrets, wanted.secrets) ||
+    if (!std::ranges::includes(values->secrets, wanted.partFor(host, masters).secrets) ||
         values->uses_variables != wanted.uses_variables)
       return Sameness::kDifferent;
     is_found = true;

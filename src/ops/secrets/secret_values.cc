@@ -4,6 +4,7 @@
 
 #include "model/render/secret_uses.h"
 #include "ops/checkout/checkout.h"
+#include "ops/secrets/kept_values.h"
 #include "ops/secrets/secret_reader.h"
 #include "ops/state/secret_record.h"
 #include "protocol/stored_secrets.h"
@@ -19,7 +20,8 @@ Result<void> addKeptValues(Operation& operation, const HostName& host, const Ser
   std::vector<std::string> specs = {""};
   for (const GoodSpec& good : desired.good) specs.push_back(good.spec);
   for (const std::string& spec : specs) {
-    if (values.size() == needed.size()) break;
+    if (std::ranges::all_of(needed, [&](const auto& one) { return values.contains(one.first); }))
+      break;
     const auto kept = askKeeper<protocol::StoredSecrets>(
         operation, host, protocol::SecretsGetRequest{service.str(), spec});
     if (!kept && kept.error().code != Code::kNotFound) return fail(kept.error());
@@ -31,7 +33,57 @@ Result<void> addKeptValues(Operation& operation, const HostName& host, const Ser
   return {};
 }
 
+std::optional<Error> earlierFailure(const Operation& operation, const std::string& key,
+                                    const SecretSource& source) {
+  SecretAccess::Resolved& resolved = *operation.secrets.resolved;
+  const std::lock_guard lock(resolved.mutex);
+  const auto found = resolved.of_hosts.find(source.text() + key);
+  return found == resolved.of_hosts.end() ? std::nullopt : std::optional(found->second);
+}
+
+// Nullopt if the host has none. A source that has failed is not tried again by this command.
+Result<std::optional<std::string>> readValueOfHost(Operation& operation, const std::string& key,
+                                                   const SecretSource& source) {
+  if (!operation.secrets.runs_sources || earlierFailure(operation, key, source))
+    return std::nullopt;
+  Result<std::string> value = readSecret(operation, nameInSecretKey(key), source);
+  if (value || value.error().code == Code::kCancelled) return value;
+  const std::lock_guard lock(operation.secrets.resolved->mutex);
+  operation.secrets.resolved->of_hosts.emplace(source.text() + key, value.error());
+  return std::nullopt;
+}
+
 }  // namespace
+
+bool hasSecretsOfHosts(const SecretSources& needed) {
+  return std::ranges::any_of(needed,
+                             [](const auto& one) { return !hostInSecretKey(one.first).empty(); });
+}
+
+HostErrors hostsWithoutSecrets(const Operation& operation, const Inventory& inventory,
+                               const Manifest& manifest, const SecretValues& values) {
+  HostErrors lacking;
+  for (const auto& [key, source] : neededSecrets(inventory, manifest, DeployHooks::kSkip))
+    if (const std::string host = hostInSecretKey(key); !host.empty() && !values.contains(key))
+      lacking.emplace(
+          HostName(host),
+          earlierFailure(operation, key, source)
+              .value_or(Error{Code::kBadInput,
+                              fmt::format("no reachable host keeps its value of secret {} ({})",
+                                          nameInSecretKey(key), source.text())}));
+  return lacking;
+}
+
+Result<std::set<HostName>> findHostsWithoutSecrets(Operation& operation, const Inventory& inventory,
+                                                   const Manifest& manifest, SecretsFrom from) {
+  std::set<HostName> hosts;
+  if (!hasSecretsOfHosts(neededSecrets(inventory, manifest, DeployHooks::kSkip))) return hosts;
+  CCTL_TRY(const SecretValues values,
+           secretsFor(operation, inventory, manifest, from, DeployHooks::kSkip));
+  for (const auto& [host, why] : hostsWithoutSecrets(operation, inventory, manifest, values))
+    hosts.insert(host);
+  return hosts;
+}
 
 Result<SecretValues> currentStoredValues(Operation& operation, const ServiceName& service,
                                          const SecretSources& needed) {
@@ -40,8 +92,11 @@ Result<SecretValues> currentStoredValues(Operation& operation, const ServiceName
   if (!hosts) return values;
   CCTL_TRY(const Desired desired, readDesired(operation.registers, service));
   size_t silent = 0;
-  for (const HostName& host : *hosts) {
-    const Result<void> added = addKeptValues(operation, host, service, desired, needed, values);
+  const std::set<HostName> masters = masterKeepers(operation.inventory(), operation.secrets);
+  for (const HostName& host : mastersFirst(operation, *hosts)) {
+    SecretSources kept = needed;
+    std::erase_if(kept, [&](const auto& one) { return !keepsKey(host, masters, one.first); });
+    const Result<void> added = addKeptValues(operation, host, service, desired, kept, values);
     if (!added && added.error().code == Code::kCancelled) return fail(added.error());
     if (!added && added.error().code != Code::kCorrupt &&
         operation.inventory().findHost(host) != nullptr && ++silent == hosts->size())
@@ -65,6 +120,13 @@ Result<SecretValues> secretsFor(Operation& operation, const Inventory& inventory
   }
   for (const auto& [name, source] : needed) {
     if (values.contains(name)) continue;
+    if (!hostInSecretKey(name).empty()) {
+      CCTL_TRY(const auto own, readValueOfHost(operation, name, source));
+      if (own && from == SecretsFrom::kHosts)
+        CCTL_CHECK(checkSecretsCurrent(operation, manifest.service, {{name, *own}}));
+      if (own) values[name] = *own;
+      continue;
+    }
     if (!runs_sources)
       return fail(
           Code::kBadInput,
@@ -80,12 +142,25 @@ Result<SecretValues> secretsFor(Operation& operation, const Inventory& inventory
   return values;
 }
 
-std::set<HostName> secretKeepers(const Inventory& inventory, const SecretAccess& access,
-                                 const Manifest& manifest, const Placement& placement) {
+std::set<HostName> masterKeepers(const Inventory& inventory, const SecretAccess& access) {
   std::set<HostName> keepers = access.masters;
   const std::vector<HostName>& masters =
       inventory.serve.hosts.empty() ? inventory.registry_hosts : inventory.serve.hosts;
   keepers.insert(masters.begin(), masters.end());
+  return keepers;
+}
+
+std::vector<HostName> mastersFirst(const Operation& operation, const std::set<HostName>& hosts) {
+  const std::set<HostName> masters = masterKeepers(operation.inventory(), operation.secrets);
+  std::vector<HostName> ordered(hosts.begin(), hosts.end());
+  std::stable_partition(ordered.begin(), ordered.end(),
+                        [&](const HostName& one) { return masters.contains(one); });
+  return ordered;
+}
+
+std::set<HostName> secretKeepers(const Inventory& inventory, const SecretAccess& access,
+                                 const Manifest& manifest, const Placement& placement) {
+  std::set<HostName> keepers = masterKeepers(inventory, access);
   for (const Placed& placed : placement) keepers.insert(placed.host);
   if (manifest.failover)
     for (const HostName& host : eligibleHosts(inventory, manifest)) keepers.insert(host);

@@ -10,6 +10,9 @@
 // 3. The commit makes it the working value. After an undo, the earlier value still works.
 // 4. Every other command, and failover, reads it back from a keeper (kept_values.h).
 //
+// A secret that differs by host has a key for each host (model/config/secret_source.h). A master's
+// host keeps all of them, and another keeper only its own. A host without a value gets no instance.
+//
 // A colleague's newer value stays; change/rotated_secrets.h checks that.
 #pragma once
 
@@ -29,10 +32,21 @@ enum class SecretsFrom {
 };
 
 // The values that the service's templates need. A master takes all of them from hosts. kBadInput
-// names a missing secret and its source. No host or register is asked if `values` has them all.
+// names a missing secret and its source. No host or register is asked if `values` has them all. A
+// single host's missing value is omitted.
 [[nodiscard]] Result<SecretValues> secretsFor(Operation& operation, const Inventory& inventory,
                                               const Manifest& manifest, SecretsFrom from,
                                               DeployHooks hooks, SecretValues values = {});
+
+// The hosts of the service's place for which `values` lacks a secret, with the reason.
+HostErrors hostsWithoutSecrets(const Operation& operation, const Inventory& inventory,
+                               const Manifest& manifest, const SecretValues& values);
+// The same for PlaceInput. It reads nothing unless a secret differs by host.
+[[nodiscard]] Result<std::set<HostName>> findHostsWithoutSecrets(Operation& operation,
+                                                                 const Inventory& inventory,
+                                                                 const Manifest& manifest,
+                                                                 SecretsFrom from);
+bool hasSecretsOfHosts(const SecretSources& needed);
 
 // The values of `needed`, from the hosts that keep the current ones. Secrets that none has are
 // omitted.
@@ -40,6 +54,10 @@ enum class SecretsFrom {
                                                        const ServiceName& service,
                                                        const SecretSources& needed);
 
+// The hosts on which a master may run.
+std::set<HostName> masterKeepers(const Inventory& inventory, const SecretAccess& access);
+// `hosts` in the order in which they are asked: those of masters know most.
+std::vector<HostName> mastersFirst(const Operation& operation, const std::set<HostName>& hosts);
 // The hosts that keep the values: those that run the service or may take it over, and the masters'.
 std::set<HostName> secretKeepers(const Inventory& inventory, const SecretAccess& access,
                                  const Manifest& manifest, const Placement& placement);

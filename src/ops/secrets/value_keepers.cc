@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/append.h"
 #include "base/digest.h"
 #include "model/render/secret_uses.h"
 #include "ops/core/command_snapshot.h"
@@ -12,6 +13,10 @@ namespace cctl::ops {
 namespace {
 
 using Keepers = std::set<HostName>;
+
+Keepers mastersOf(const Operation& operation) {
+  return masterKeepers(operation.inventory(), operation.secrets);
+}
 
 // Reads a service's values from a host. Damaged values count as none, so that a deploy restores
 // them.
@@ -80,7 +85,7 @@ Result<HostErrors> setWorking(Operation& operation, const ValueUpdate& update) {
   values.secrets.merge(stored);
   return editKept(operation, update,
                   [&, spec = setting.digest()](const HostName& host, KeptValues& kept) {
-                    RolloutValues part = values.partFor(host);
+                    RolloutValues part = values.partFor(host, mastersOf(operation));
                     if (const RolloutValues* same = kept.find(part.revision);
                         same != nullptr && part.variables.empty())
                       part.variables = same->variables;
@@ -113,7 +118,8 @@ Result<RolloutValues> valuesOnHosts(Operation& operation, const RunSetting& sett
     Keepers others = secretKeepers(*setting.inventory, operation.secrets, manifest, {});
     others.merge(listed.value_or(Keepers()));
     std::vector<HostName> asked = hosts;
-    asked.insert(asked.end(), others.begin(), others.end());
+    appendTo(asked, mastersFirst(operation, others));
+    const bool needs_master = hasSecretsOfHosts(neededSecrets(*setting.inventory, manifest));
     for (const HostName& host : asked) {
       const Result<KeptValues> kept = readKept(operation, manifest.service, host);
       if (!kept && kept.error().code == Code::kCancelled) return fail(kept.error());
@@ -121,11 +127,11 @@ Result<RolloutValues> valuesOnHosts(Operation& operation, const RunSetting& sett
       if (found == nullptr) continue;
       // An older build may have changed the working secrets while this host was unreachable.
       if (found != &kept->working || (listed && listed->contains(host)))
-        values.secrets = found->secrets;
+        values.secrets.insert(found->secrets.begin(), found->secrets.end());
       values.uses_variables = found->uses_variables;
       values.variables.insert(values.variables.end(), found->variables.begin(),
                               found->variables.end());
-      if (!lacks_variables()) break;
+      if (!lacks_variables() && (!needs_master || mastersOf(operation).contains(host))) break;
     }
   }
   return values;
@@ -157,7 +163,8 @@ Result<ValueSurvey> surveyValues(Operation& operation, const RunSetting& setting
     if (!answers[i]) continue;
     const SecretValues& working = answers[i]->working.secrets;
     const bool is_listed = listed && listed->contains(hosts[i]);
-    const bool has_secrets = std::ranges::includes(working, wanted.secrets);
+    const SecretValues own = wanted.partFor(hosts[i], mastersOf(operation)).secrets;
+    const bool has_secrets = std::ranges::includes(working, own);
     survey.is_changed |= is_listed && !has_secrets && !working.empty();
     survey.is_lacking |= !wanted.secrets.empty() && !(is_listed && has_secrets);
     kept[hosts[i]] = std::move(*answers[i]);
@@ -165,7 +172,8 @@ Result<ValueSurvey> surveyValues(Operation& operation, const RunSetting& setting
   const TargetRecord& targets = desired.targets;
   for (const std::string& revision :
        {targets.open ? targets.open->target.values : "", targets.values.value_or("")}) {
-    const Sameness sameness = compareRevision(wanted, revision, keepers, kept);
+    const Sameness sameness =
+        compareRevision(wanted, revision, keepers, mastersOf(operation), kept);
     if (sameness == Sameness::kSame) survey.revision = revision;
     survey.is_changed |= sameness == Sameness::kDifferent;
   }
@@ -178,7 +186,7 @@ Result<void> stageValues(Operation& operation, const ValueUpdate& update) {
   operation.reached("stage secrets");
   const auto stage = [&, spec = update.setting.digest()](const HostName& host, KeptValues& kept) {
     if (kept.find(update.values.revision) == nullptr)
-      kept.staged.push_back(update.values.partFor(host));
+      kept.staged.push_back(update.values.partFor(host, mastersOf(operation)));
     if (kept.spec.empty()) kept.spec = spec;
   };
   return checkAnyTook(update, editKept(operation, update, stage));

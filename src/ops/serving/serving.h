@@ -43,6 +43,7 @@ enum class Sight {
   // For a ready process; see withdrawals.h.
   kLapsed,
   kRestartDue,
+  kBackupDue,
   kPassed,  // a recovery could not replace it; see plan/targets.h
 };
 

@@ -26,7 +26,7 @@ Replicas replicasInTraffic(const Snapshot& snapshot) {
 bool isPublished(const Replica& one) { return one.endpoint->state == EndpointState::kReady; }
 bool hasLapsed(const Replica& one) { return one.isReady() && one.status->failsRepeatedCheck(); }
 bool hasTurn(const Replica& one, RestartTurn turn) {
-  return one.isReady() && one.status->restart_turn == turn;
+  return one.isReady() && one.status->turn() == turn;
 }
 bool passesCheck(const Replica& one) { return one.serves() && !one.status->failing_check; }
 bool mayServe(const Replica& one) { return one.serves() || one.serving == Serving::kUnknown; }
@@ -59,9 +59,27 @@ bool isRestarting(const Replica& one) {
   if (one.status == nullptr || !one.status->wanted || one.status->keepsFailing()) return false;
   if (one.status->state == InstanceState::kUnhealthy) return false;
   if (!one.isReady() || hasTurn(one, RestartTurn::kGranted)) return true;
+  if (one.status->backup && one.status->backup->paused) return true;
   if (const auto& member = one.status->member; member && (!member->is_known || !one.serves()))
     return true;
-  return !isPublished(one) && (!hasLapsed(one) || one.status->isRestartDue());
+  return !isPublished(one) && (!hasLapsed(one) || !hasTurn(one, RestartTurn::kNone));
+}
+
+bool canBeSpared(const Replica& one, const Replicas& replicas) {
+  const auto serves_instead = [&](const Replica& other) {
+    return &other != &one && other.serves() && !hasTurn(other, RestartTurn::kGranted);
+  };
+  const std::optional<protocol::BackupStatus>& backup = one.status->backup;
+  const int least = backup && !one.status->isRestartDue() ? backup->min_serving : 0;
+  return std::ranges::count_if(replicas, serves_instead) >= std::max(least, 1);
+}
+
+// A restart for memory comes before backups, and of those the one that has waited longest.
+std::pair<bool, WallTime> rankInQueue(const Replica& one) {
+  const std::optional<protocol::BackupStatus>& backup = one.status->backup;
+  const bool is_backup = backup && !one.status->isRestartDue();
+  return {one.status->isPrimary(),
+          is_backup ? backup->waits_since.value_or(WallTime()) : WallTime()};
 }
 
 // The replica whose due restart may begin now. Null if none may.
@@ -70,7 +88,8 @@ const Replica* nextToRestart(const Snapshot& snapshot, const Replicas& replicas)
     return nullptr;
   const Replica* next = nullptr;
   for (const Replica& one : replicas)
-    if (hasTurn(one, RestartTurn::kAwaited) && (next == nullptr || next->status->isPrimary()))
+    if (hasTurn(one, RestartTurn::kAwaited) && canBeSpared(one, replicas) &&
+        (next == nullptr || rankInQueue(one) < rankInQueue(*next)))
       next = &one;
   return next;
 }
@@ -79,14 +98,11 @@ void addTurns(const Snapshot& snapshot, const Replicas& replicas,
               std::map<int, WithdrawalVerdict>& decided) {
   const Replica* next = nextToRestart(snapshot, replicas);
   for (const Replica& one : replicas) {
-    if (!one.isReady() || !one.status->isRestartDue()) continue;
-    const auto serves_instead = [&](const Replica& other) {
-      return &other != &one && other.serves() && !hasTurn(other, RestartTurn::kGranted);
-    };
+    if (!one.isReady() || hasTurn(one, RestartTurn::kNone)) continue;
     const bool has_turn = &one == next || hasTurn(one, RestartTurn::kGranted);
-    if (!isPublished(one) ||
-        (snapshot.lapses && has_turn && std::ranges::any_of(replicas, serves_instead)))
-      decided[one.id().index] = {Sight::kRestartDue};
+    if (!isPublished(one) || (snapshot.lapses && has_turn && canBeSpared(one, replicas)))
+      decided[one.id().index] = {one.status->isRestartDue() ? Sight::kRestartDue
+                                                            : Sight::kBackupDue};
   }
 }
 

@@ -44,26 +44,33 @@ ChangeEnd ChangeEnd::of(const std::optional<Error>& error) {
   }
 }
 
+std::string ChangeRecord::actor() const {
+  return identity.text() + (ssh_login.empty() ? "" : " via SSH as " + ssh_login);
+}
+
 Json encodeChange(const ChangeRecord& change) {
   const Identity& who = change.identity;
-  return {{"login", who.login},
-          {"machine", who.machine},
-          {"boot_id", who.boot_id},
-          {"pid", who.pid},
-          {"ci_job", who.ci_job},
-          {"command", change.command},
-          {"began", formatTime(change.began)},
-          {"id", change.id},
-          {"action", change.action},
-          {"from", change.from},
-          {"to", change.to},
-          {"signed_by", change.signed_by}};
+  Json json{{"login", who.login},
+            {"machine", who.machine},
+            {"boot_id", who.boot_id},
+            {"pid", who.pid},
+            {"ci_job", who.ci_job},
+            {"command", change.command},
+            {"began", formatTime(change.began)},
+            {"id", change.id},
+            {"action", change.action},
+            {"from", change.from},
+            {"to", change.to},
+            {"signed_by", change.signed_by}};
+  if (!change.ssh_login.empty()) json["ssh_login"] = change.ssh_login;
+  return json;
 }
 
 ChangeRecord decodeChange(const Json& json) {
   ChangeRecord change;
   change.identity = {json.at("login"), json.at("machine"), json.at("boot_id"), json.at("pid"),
                      json.at("ci_job")};
+  change.ssh_login = json.value("ssh_login", "");
   change.command = json.at("command");
   change.began = parseTime(json.at("began").get<std::string>()).value_or(WallTime{});
   change.id = json.at("id");

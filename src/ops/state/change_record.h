@@ -26,8 +26,11 @@ struct ChangeRecord {
   bool is_of_apply = false;
   // Only a lock stores it. A recovery has committed its change, and now watches it.
   bool is_watching = false;
+  std::string ssh_login{};  // with which the command logged in to the hosts; empty in a master
 
   bool operator==(const ChangeRecord&) const = default;
+
+  std::string actor() const;  // "root@laptop via SSH as alice"
 
   // The stored format has only `action` to say that a change went back.
   static constexpr char kGoesBack[] = "rollback";

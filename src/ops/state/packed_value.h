@@ -1,5 +1,5 @@
 // Stores a large register value compressed, so that a service with thousands of instances still
-// changes in one compare-and-set. Smaller values stay plain JSON, which version 0.1.0 can read.
+// changes in one compare-and-set. Smaller values stay plain JSON.
 #pragma once
 
 #include "registry/register.h"

@@ -25,7 +25,7 @@ std::optional<ClusterEvent> deployEventOf(const ops::HistoryEntry& entry) {
   std::string text = change.action;
   if (!change.from.empty() && change.from != change.to) text += " from " + change.from;
   if (!change.to.empty()) text += " to " + change.to;
-  text += fmt::format(" by {}: {}", change.identity.text(), ops::endingName(entry.end.ending));
+  text += fmt::format(" by {}: {}", change.actor(), ops::endingName(entry.end.ending));
   if (!entry.end.detail.empty()) text += "; " + entry.end.detail;
   return ClusterEvent{.at = entry.ended,
                       .kind = std::string(leaderEventName(has_failed ? LeaderEvent::kDeployFailed

@@ -101,7 +101,7 @@ TimelineEntry timelineEntryOf(const ClusterEvent& event) {
 TimelineEntry timelineEntryOf(const ops::HistoryEntry& entry) {
   const ops::ChangeRecord& change = entry.change;
   std::string text = changeSummary(change);
-  text += fmt::format(" by {}: {}", change.identity.text(), ops::endingName(entry.end.ending));
+  text += fmt::format(" by {}: {}", change.actor(), ops::endingName(entry.end.ending));
   const std::string& detail = entry.end.detail;
   if (!detail.empty()) text += "; " + detail.substr(0, detail.find('\n'));
   // The leader records a host failure or a failover in the history under its event's name.

@@ -330,6 +330,23 @@ class ServiceProblems {
                       {next}});
   }
 
+  // False unless the leader has withheld its turn for long.
+  bool addBlockedBackup(const InstanceRow& row, const protocol::BackupStatus& backup) {
+    constexpr std::chrono::minutes kUsualWait{6};
+    if (!backup.waits_since || row.status->backup_turn != protocol::RestartTurn::kAwaited ||
+        summary_.now < std::min(*backup.waits_since + kUsualWait, backup.overdue_at))
+      return false;
+    found_.push_back(
+        {ProblemKind::kBackup, false,
+         fmt::format(
+             "its backup waits for its turn to stop it, which needs {} serving, and no "
+             "other stop or command under way",
+             counted(static_cast<size_t>(std::max(backup.min_serving, 1)), "other instance")),
+         std::string(row.host), name_.str(), row.index, *backup.waits_since,
+         std::vector{stepOf(Remedy::kBackUp, InstanceId{name_, row.index}.text())}});
+    return true;
+  }
+
   // An instance that does not run has its own problem, or was stopped on purpose.
   void addBackup(const InstanceRow& row) {
     if (row.condition != Condition::kReady || service_.backupOf(row) == nullptr ||
@@ -341,6 +358,7 @@ class ServiceProblems {
     for (const protocol::BackupProof* proof : {&backup.check, &backup.verify})
       if (!proof->failure.empty() && (proof->damaged || !has_failed))
         return addFailedProof(row, *proof);
+    if (!has_failed && addBlockedBackup(row, backup)) return;
     if (!has_failed && summary_.now < backup.overdue_at) return;
     const std::string last = backup.last ? "the last success was at " + formatTime(backup.last->at)
                                          : "none has succeeded";

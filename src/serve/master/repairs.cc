@@ -56,6 +56,8 @@ const char* reasonText(ops::Sight because) {
       return "it fails its readiness check on";
     case ops::Sight::kRestartDue:
       return "it is to restart for its memory on";
+    case ops::Sight::kBackupDue:
+      return "it is to stop for its backup on";
     case ops::Sight::kPassed:
       return "a recovery could not replace it on";
     default:

@@ -129,6 +129,7 @@ Json mountsConfig(const ContainerOrder& order, const User& user) {
 Json linuxConfig(const ContainerOrder& order) {
   Json config{{"cgroupsPath", order.cgroup_path},
               {"seccomp", seccompConfig(rootCapabilitiesOf(order))}};
+  if (!order.cpus.empty()) config["resources"]["cpu"]["cpus"] = order.cpus;
   for (const char* type : {"pid", "ipc", "uts", "mount", "cgroup"})
     config["namespaces"].push_back({{"type", type}});
   if (order.private_network)

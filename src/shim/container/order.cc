@@ -24,7 +24,7 @@ CCTL_DESCRIBE(ContainerOrder) {
   v("read_only", m.read_only), v("tmpfs", m.tmpfs), v("host_address", m.host_address);
   v("account_name", m.account_name), v("image_user", m.image_user), v("setuid", m.setuid);
   v("inherits_groups", m.inherits_groups);
-  v("is_dump", m.is_dump);
+  v("is_dump", m.is_dump), v.maybe("cpus", m.cpus);
   v("has_shim_init", m.has_shim_init), v("assets", m.assets), v("assets_release", m.assets_release);
   v("private_network", m.private_network), v("wants_nat", m.wants_nat);
 }

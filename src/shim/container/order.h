@@ -37,7 +37,8 @@ struct ContainerOrder {
   std::string image_root;  // empty: an empty tree
   std::string cgroup;      // a name for Cgroups
   std::string cgroup_path;
-  std::string layer_note;                 // empty: nothing of the layer is set aside
+  std::string cpus;        // for its cpuset, as in "0,1"; empty: it inherits the holder's
+  std::string layer_note;  // empty: nothing of the layer is set aside
   std::vector<std::string> ended_layers;  // the holder finds these, of the same owner
   std::string hostname;
   std::vector<std::string> aliases;

@@ -123,6 +123,12 @@ KeptRequest onSignal(const Parts& parts, const SignalRequest& request, const Res
   return std::make_shared<Heartbeat>(parts.host.loop, responder);
 }
 
+KeptRequest onPreStop(const Parts& parts, const protocol::PreStopRequest& request,
+                      const Responder& responder) {
+  parts.supervisor.preStop(request, answer<Empty>(responder));
+  return std::make_shared<Heartbeat>(parts.host.loop, responder);
+}
+
 KeptRequest onRecheck(const Parts& parts, const RecheckRequest& request,
                       const Responder& responder) {
   parts.supervisor.recheck(request, answer<RecheckReply>(responder));
@@ -207,6 +213,7 @@ void addInstanceRequests(Router& router, const Parts& parts, Restores& restores)
   router.add(parts, onStop);
   addAfterRestore(router, parts, restores, onRestart);
   router.add(parts, onSignal);
+  router.add(parts, onPreStop);
   router.add(parts, onRecheck);
   router.add(parts, onReconfigure);
   addAfterRestore(router, parts, restores, onForget);

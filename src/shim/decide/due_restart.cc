@@ -28,14 +28,20 @@ const Endpoint* findOwnEndpoint(const protocol::GenerationSpec& spec, const std:
 
 bool DueRestart::mustRestart(const protocol::GenerationSpec& spec, const std::string& host,
                              const TurnSituation& situation) {
-  if (situation.is_host_short_of_memory || isNearLimit(spec, situation.resident)) return true;
+  return situation.is_host_short_of_memory || isNearLimit(spec, situation.resident) ||
+         hasTurn(spec, host, situation, /*may_give_up=*/true);
+}
+
+bool DueRestart::hasTurn(const protocol::GenerationSpec& spec, const std::string& host,
+                         const TurnSituation& situation, bool may_give_up) {
   const std::vector<Endpoint>& all = situation.endpoints;
   const Endpoint* own = findOwnEndpoint(spec, host, all);
-  if (!granted_at_ && (own == nullptr || all.size() < 2)) return true;
+  if (!granted_at_ && (own == nullptr || (may_give_up && all.size() < 2))) return true;
   if (!granted_at_ && own->state != EndpointState::kReady) granted_at_ = situation.now;
   // The clients of a stateful instance have nowhere else to go.
   if (granted_at_) return spec.stateful || situation.now >= *granted_at_ + kClientsLeaveWithin;
 
+  if (!may_give_up) return false;
   if (!waits_since_) waits_since_ = situation.now;
   for (const Endpoint& peer : all)
     if (peer.state != EndpointState::kReady && withdrawn_peers_.insert(peer.instance.index).second)

@@ -39,6 +39,9 @@ class DueRestart {
   // Call it about twice a second, until it returns true: then the instance is to restart.
   bool mustRestart(const protocol::GenerationSpec& spec, const std::string& host,
                    const TurnSituation& situation);
+  // The same without the escapes for memory. Unless `may_give_up`, it waits even without peers.
+  bool hasTurn(const protocol::GenerationSpec& spec, const std::string& host,
+               const TurnSituation& situation, bool may_give_up);
   protocol::RestartTurn turn() const {
     return granted_at_ ? protocol::RestartTurn::kGranted : protocol::RestartTurn::kAwaited;
   }

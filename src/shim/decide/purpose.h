@@ -9,6 +9,7 @@ enum class Purpose {
   kPreStart,
   kProbe,
   kReload,
+  kPreStop,
   kCheck,
   kRun,  // a deploy hook, or `clusterctl run`
   kRunInside,
@@ -49,6 +50,7 @@ constexpr PurposeRules rulesOf(Purpose purpose) {
     case Purpose::kPreStart:  return {Place::kInstance, Lifetime::kAdopted, true,    false};
     case Purpose::kProbe:     return {Place::kInside,   Lifetime::kKilled,  false,   false};
     case Purpose::kReload:    return {Place::kInside,   Lifetime::kKilled,  true,    false};
+    case Purpose::kPreStop:   return {Place::kInside,   Lifetime::kKilled,  true,    false};
     case Purpose::kCheck:     return {Place::kBeside,   Lifetime::kKilled,  true,    false};
     case Purpose::kRun:       return {Place::kBeside,   Lifetime::kKept,    true,    false};
     case Purpose::kRunInside: return {Place::kInside,   Lifetime::kKept,    true,    false};

@@ -47,6 +47,7 @@ SpawnRequest requestFor(const Launch& launch, const Streams& streams) {
   request.cwd = launch.cwd;
   request.user = launch.user;
   request.limits = launch.limits;
+  request.scheduling = launch.scheduling;
   request.umask = launch.umask;
   request.capabilities = launch.capabilities;
   request.tag = launch.tag;

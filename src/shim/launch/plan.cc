@@ -113,6 +113,8 @@ void applyLimits(const GenerationSpec& spec, Launch& launch) {
   launch.limits[kCore] = spec.limit_core;
   launch.limits[kMemlock] = spec.limit_memlock;
   launch.limits[kStack] = spec.limit_stack;
+  // A check must not time out only because the program has a low priority.
+  if (launch.purpose != Purpose::kProbe) launch.scheduling = spec.scheduling;
   launch.umask = static_cast<unsigned>(spec.umask.value_or(022)) & 0777;
 }
 
@@ -140,6 +142,7 @@ void applyPurpose(const GenerationSpec& spec, const Invocation& invocation, cons
     launch.env["CLUSTERCTL_RUN"] = invocation.run_id;
   }
   if (invocation.purpose == Purpose::kPreStart) launch.env["CLUSTERCTL_HOOK"] = "pre_start";
+  if (invocation.purpose == Purpose::kPreStop) launch.env["CLUSTERCTL_HOOK"] = "pre_stop";
 }
 
 // `prefix` is "NAME=".

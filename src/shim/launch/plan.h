@@ -29,6 +29,7 @@ struct Launch {
   std::optional<User> user;  // nullopt: the shim's
   uint64_t capabilities = 0;
   Limits limits;
+  Scheduling scheduling;
   unsigned umask = 022;
   uint64_t tag = 0;
   std::string cgroup;

@@ -136,11 +136,32 @@ constexpr std::array<LimitKind, kLimitCount> kLimits = {{{"nofile", RLIMIT_NOFIL
                                                          {"memlock", RLIMIT_MEMLOCK},
                                                          {"stack", RLIMIT_STACK}}};
 
-enum Step { kSession, kGroup, kFiles, kLimit, kUser, kCapabilities, kDirectory, kExec, kSteps };
+enum Step {
+  kSession,
+  kGroup,
+  kFiles,
+  kLimit,
+  kNice,
+  kCpus,
+  kOomScore,
+  kUser,
+  kCapabilities,
+  kDirectory,
+  kExec,
+  kSteps
+};
 constexpr int kNoStep = -1;
-constexpr std::array<const char*, kSteps> kStepNames = {
-    "make a session",  "join its control group", "set up its files",    "set its limits",
-    "become its user", "get its capabilities",   "enter its directory", "execute it"};
+constexpr std::array<const char*, kSteps> kStepNames = {"make a session",
+                                                        "join its control group",
+                                                        "set up its files",
+                                                        "set its limits",
+                                                        "apply limits.nice",
+                                                        "apply limits.cpus",
+                                                        "apply limits.oom_score",
+                                                        "become its user",
+                                                        "get its capabilities",
+                                                        "enter its directory",
+                                                        "execute it"};
 
 // Written by the child and read once it has exec'ed or ended: it shares this page even where the
 // sanitizers' builds give it a copy of all other memory.
@@ -189,6 +210,7 @@ class Child {
     joinGroup();
     arrangeFiles();
     setLimits();
+    setScheduling();
     if (request_.capabilities != 0) ::prctl(PR_SET_KEEPCAPS, 1);
     becomeUser();
     raiseCapabilities();
@@ -208,9 +230,11 @@ class Child {
     ::_exit(127);
   }
 
-  // Best effort. Not in front of a control group, which some kernels keep closed to SCHED_RR.
+  // Best effort. Not in front of a control group, which some kernels keep closed to SCHED_RR,
+  // and not with a nice value, which SCHED_RESET_ON_FORK would take from the program's children.
   void hurry() const {
-    if (!request_.hurry || !request_.cgroup_fds.empty() || !mayHurry()) return;
+    if (!request_.hurry || !request_.cgroup_fds.empty() || request_.scheduling.nice || !mayHurry())
+      return;
     const sched_param lowest{1};
     ::sched_setscheduler(0, kHurried, &lowest);
   }
@@ -273,16 +297,45 @@ class Child {
   }
 
   void setLimits() {
-    // Ours may be lowered to protect the shim; the service gets the default back.
-    if (const int fd = ::open("/proc/self/oom_score_adj", O_WRONLY | O_CLOEXEC); fd >= 0) {
-      [[maybe_unused]] const ssize_t put = ::write(fd, "0", 1);
-      ::close(fd);
-    }
     if (inheritedFileLimit()) ::setrlimit(RLIMIT_NOFILE, &*inheritedFileLimit());
     for (size_t i = 0; i < kLimitCount; ++i)
       if (request_.limits[i]) setLimit(i, *request_.limits[i]);
     if (request_.tag != 0) setOwnProcessTag(request_.tag);
-    if (inheritedPriority()) ::setpriority(PRIO_PROCESS, 0, *inheritedPriority());
+  }
+
+  static bool writeNumber(const char* path, int number) {
+    const fmt::format_int text(number);
+    const int fd = ::open(path, O_WRONLY | O_CLOEXEC);
+    if (fd < 0) return false;
+    const bool is_written = ::write(fd, text.data(), text.size()) >= 0;
+    const int error = errno;
+    ::close(fd);
+    errno = error;
+    return is_written;
+  }
+
+  // The shim may have raised its own priority, and lowered its score. A service inherits neither.
+  void setScheduling() {
+    const auto& [nice, cpus, oom_score] = request_.scheduling;
+    if (!writeNumber("/proc/self/oom_score_adj", oom_score.value_or(0)) && oom_score)
+      giveUp(kOomScore);
+    if (!nice && inheritedPriority()) ::setpriority(PRIO_PROCESS, 0, *inheritedPriority());
+    if (nice && ::setpriority(PRIO_PROCESS, 0, *nice) != 0) giveUp(kNice);
+    // Where sessions are scheduled as groups, only this value counts against other sessions.
+    if (nice) writeNumber("/proc/self/autogroup", *nice);
+    if (!cpus.empty()) setCpus(cpus);
+  }
+
+  // The kernel silently drops the CPUs that the process may not use, unless none is left.
+  void setCpus(const std::vector<int>& cpus) {
+    cpu_set_t wanted;
+    CPU_ZERO(&wanted);
+    for (const int cpu : cpus) CPU_SET(cpu, &wanted);
+    cpu_set_t granted = wanted;
+    errno = EINVAL;
+    if (::sched_setaffinity(0, sizeof wanted, &wanted) != 0 ||
+        (::sched_getaffinity(0, sizeof granted, &granted) == 0 && !CPU_EQUAL(&wanted, &granted)))
+      giveUp(kCpus);
   }
 
   void setLimit(size_t which, uint64_t value) {
@@ -351,6 +404,9 @@ tl::unexpected<Error> failureOf(const ChildNotes& failure, const SpawnRequest& r
   // A user's limit on processes shows at exec (execve(2)).
   const bool for_want = failure.error == EAGAIN || failure.error == ENOMEM;
   std::string detail = failure.step == kDirectory ? request.cwd : "";
+  if (failure.step == kCpus) detail = "this host lacks one of those CPUs, or may not use it";
+  if ((failure.step == kNice || failure.step == kOomScore) && ::geteuid() != 0)
+    detail = "only a shim that runs as root can lower it";
   if (failure.step == kExec && failure.error == ENOENT)
     detail = describeMissingInterpreter(request.path);
   return fail(for_want ? Code::kError : Code::kFailed, "{}: cannot {}{}", name, why.value().message,

@@ -9,6 +9,7 @@
 
 #include "base/fd.h"
 #include "base/result.h"
+#include "model/core/scheduling.h"
 #include "shim/os/users.h"
 
 namespace cctl::shim {
@@ -31,6 +32,7 @@ struct SpawnRequest {
   std::string cwd;
   std::optional<User> user;  // none: as the shim
   Limits limits;             // hard and soft; those that have none stay as the shim's
+  Scheduling scheduling;     // what cannot be applied is an error
   unsigned umask = 022;
   uint64_t capabilities = 0;    // ambient, for a user other than root: bit N is capability N
   bool ends_with_shim = false;  // killed when the supervisor dies

@@ -58,7 +58,12 @@ HostPlatform::HostPlatform(Host& host)
       .root = host.root,
       .turn_situation = std::bind_front(turnSituationOn, std::cref(host)),
       .starts_at_once = startsAtOnce(hostFigures(host.root).cpus),
-      .is_drained = std::bind_front(isDrainedOn, std::cref(host))});
+      .is_drained = std::bind_front(isDrainedOn, std::cref(host)),
+      .registered_endpoints =
+          [&host](const std::string& service) {
+            return host.registered_endpoints ? host.registered_endpoints(service)
+                                             : std::vector<Endpoint>();
+          }});
   for (const InstanceRecord& instance : host.state.data().instances)
     host.storage.follow(instance.ref);
 }

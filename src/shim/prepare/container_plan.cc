@@ -189,6 +189,10 @@ Result<Launch> planContainer(const Host& host, const protocol::GenerationSpec& s
   const ContainerSettings& settings = *spec.container;
   const Launch launch = planHolder(spec, invocation, host.root, host.identity.host);
   CCTL_TRY(ContainerOrder order, orderOnHost(host, launch.cgroup));
+  // A process that joins a cpuset loses the affinity that it has inherited.
+  if (!spec.scheduling.cpus.empty() && (exists("/sys/fs/cgroup/cpuset.cpus.effective") ||
+                                        exists("/sys/fs/cgroup/cpuset/cpuset.cpus")))
+    order.cpus = fmt::format("{}", fmt::join(spec.scheduling.cpus, ","));
   order.hostname = containerHostname(spec);
   order.argv = invocation.argv;
   if (rulesOf(invocation.purpose).place == Place::kInside) {

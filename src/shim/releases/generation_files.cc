@@ -120,6 +120,8 @@ Result<void> checkNumbers(const GenerationSpec& spec) {
     return fail(Code::kBadInput, "stop signal {}", spec.stop_signal);
   if (spec.log_mode && (*spec.log_mode & ~0777) != 0)
     return fail(Code::kBadInput, "log mode {:o} is not a file mode", *spec.log_mode);
+  for (const int cpu : spec.scheduling.cpus)
+    if (cpu < 0 || cpu > Scheduling::kHighestCpu) return fail(Code::kBadInput, "CPU {}", cpu);
   const auto& restart = spec.restart;
   if (restart.backoff_min.count() < 0 || restart.backoff_max < restart.backoff_min ||
       restart.limit_count < 0 || restart.memory_for.count() < 0 ||
@@ -134,8 +136,8 @@ Result<void> checkNumbers(const GenerationSpec& spec) {
 
 Result<void> checkHookCommands(const GenerationSpec& spec) {
   for (const auto& [name, command] :
-       {std::pair("pre_start", &spec.pre_start), std::pair("check", &spec.check),
-        std::pair("reload", &spec.reload)}) {
+       {std::pair("pre_start", &spec.pre_start), std::pair("pre_stop", &spec.pre_stop),
+        std::pair("check", &spec.check), std::pair("reload", &spec.reload)}) {
     if (!*command) continue;
     const auto& [argv, timeout] = **command;
     if (argv.empty() || argv.front().empty() || std::any_of(argv.begin(), argv.end(), hasNul) ||

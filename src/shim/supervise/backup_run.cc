@@ -7,6 +7,7 @@
 #include "shim/decide/backup_rules.h"
 #include "shim/decide/redaction.h"
 #include "shim/decide/reports.h"
+#include "shim/supervise/service_commands.h"
 
 namespace cctl::shim {
 namespace {
@@ -132,14 +133,54 @@ void BackupRun::save(const BackupFindings& described) {
   reply_.gap = described.gap;
   if (const Result<void> recorded = recordLineage(); !recorded) return failWith(recorded.error());
   run(fresh_.is_dump ? "saving a dump" : "saving its files while it runs", {StepKind::kSave},
-      settings().max_stop > Millis(0) ? &BackupRun::pauseGuests : &BackupRun::onSaved);
+      settings().max_stop > Millis(0) ? &BackupRun::awaitTurn : &BackupRun::onSaved);
 }
 
-// The guests go first, so that visitors do not wait for a worker to finish its task.
-void BackupRun::pauseGuests(const BackupFindings& /*found*/) {
+// After a long wait for the leader, the files are saved once more, so that the stop stays short.
+void BackupRun::awaitTurn(const BackupFindings& /*found*/) {
+  constexpr Millis kCheckEvery{500};
+  if (!order_.is_scheduled || !platform_.registered_endpoints) return handOver({});
+  if (isDisturbed()) return failWith(backupInterrupted());
+  BackupSituation situation{platform_.turn_situation(spec_.service),
+                            platform_.registered_endpoints(spec_.service),
+                            platform_.loop.clock().wall()};
+  situation.of_leader.now = platform_.loop.now();
+  const bool may_stop = turn_.mayStop(spec_, platform_.host, situation);
+  const WallTime since = waits_since_.value_or(situation.wall);
+  waits_since_ = may_stop ? std::nullopt : std::optional(since);
+  const bool is_granted = turn_.turn() == protocol::RestartTurn::kGranted;
+  generations_.find(order_.id)->setBackupTurn(may_stop && !is_granted ? protocol::RestartTurn::kNone
+                                                                      : turn_.turn());
+  if (!may_stop) {
+    stage_ = "waiting for its turn";
+    began_ += kCheckEvery;
+    turn_check_ = platform_.loop.after(kCheckEvery, [this] { awaitTurn({}); });
+  } else if (is_granted && situation.wall > since + DueRestart::kPatience) {
+    run("saving its files while it runs", {StepKind::kSave}, &BackupRun::handOver);
+  } else {
+    handOver({});
+  }
+}
+
+void BackupRun::yieldToRequest() {
+  if (waits_since_ && !outcome_) failWith({Code::kCancelled, "a requested backup takes its place"});
+}
+
+void BackupRun::handOver(const BackupFindings& /*found*/) {
   const Generation& generation = *generations_.find(order_.id);
   if (const Result<void> possible = generation.preparation().predict(); !possible)
     return failWith(possible.error().context("the instance could not start again after a stop"));
+  if (!hasPreStopToRun(&generation)) return pauseGuests({});
+  if (const Result<void> can = checkCanStopAll(); !can) return failWith(can.error());
+  stage_ = "running pre_stop";
+  auto hook = startPreStop(platform_, generation, std::bind_front(&BackupRun::pauseGuests, this));
+  if (!hook) return pauseGuests(fail(hook.error()));
+  hook_ = std::move(*hook);
+}
+
+// The guests go first, so that visitors do not wait for a worker to finish its task.
+void BackupRun::pauseGuests(const Result<void>& handed_over) {
+  if (!handed_over) reply_.warning = "the snapshot was saved, but " + handed_over.error().message;
   if (const Result<void> can = checkCanStopAll(); !can) return failWith(can.error());
   stage_ = "stopping its guests";
   guests_paused_ = guests_.hold(order_.id.ref, DataAccess::kPaused, [this] { pause(); });
@@ -247,6 +288,9 @@ void BackupRun::failWith(Error error) {
 void BackupRun::end(Result<protocol::BackupReply> outcome) {
   limit_.reset();
   task_.reset();
+  turn_check_.reset();
+  hook_.reset();
+  waits_since_.reset();
   resume();
   outcome_ = std::move(outcome);
   on_end_();
@@ -254,8 +298,10 @@ void BackupRun::end(Result<protocol::BackupReply> outcome) {
 
 void BackupRun::resume() {
   guests_paused_.reset();
+  Generation* generation = generations_.find(order_.id);
+  if (generation != nullptr) generation->setBackupTurn(protocol::RestartTurn::kNone);
   if (!hasPaused() || std::exchange(pause_, Pause::kOver) == Pause::kOver) return;
-  if (Generation* generation = generations_.find(order_.id)) generation->resume();
+  if (generation != nullptr) generation->resume();
 }
 
 }  // namespace cctl::shim

@@ -2,9 +2,12 @@
 //
 //   a dump   survey, describe, save, forget
 //   files    survey, describe, save, stop it and its guests, save, start them, mark, forget
+//
+// Before that stop, a scheduled backup waits for its turn, and any backup runs `hooks.pre_stop`.
 #pragma once
 
 #include "protocol/backups.h"
+#include "shim/decide/backup_turn.h"
 #include "shim/supervise/backup_tools.h"
 #include "shim/supervise/generations.h"
 #include "shim/supervise/guests.h"
@@ -30,6 +33,10 @@ class BackupRun {
   // A hook or a one-off command begins, so files no longer hold still during the stop.
   void yieldToCommand();
 
+  // Ends a scheduled backup that waits for its turn, because a requested one takes its place.
+  void yieldToRequest();
+  const std::optional<WallTime>& waitsSince() const { return waits_since_; }
+
   // kCancelled if something else has stopped or changed the instance.
   const std::optional<Result<protocol::BackupReply>>& outcome() const { return outcome_; }
   const Order& order() const { return order_; }
@@ -46,7 +53,9 @@ class BackupRun {
   void describeData(const BackupFindings& /*found*/);
   void save(const BackupFindings& described);
   [[nodiscard]] Result<void> recordLineage();
-  void pauseGuests(const BackupFindings& /*found*/);
+  void awaitTurn(const BackupFindings& /*found*/);
+  void handOver(const BackupFindings& /*found*/);
+  void pauseGuests(const Result<void>& handed_over);
   void pause();
   void onSaved(const BackupFindings& found);
   void onMarked(const BackupFindings& found);
@@ -67,7 +76,7 @@ class BackupRun {
   const std::function<void()> on_end_;
   const protocol::GenerationSpec spec_;
   const ProcessRecord process_;
-  const SteadyTime began_;
+  SteadyTime began_;  // without the wait for its turn
 
   std::string stage_;
   Pause pause_ = Pause::kNotYet;
@@ -81,6 +90,10 @@ class BackupRun {
   std::optional<Result<protocol::BackupReply>> outcome_;
   std::unique_ptr<BackupTask> task_;
   Timer limit_;
+  BackupTurn turn_;
+  std::optional<WallTime> waits_since_;
+  Timer turn_check_;
+  std::unique_ptr<Command> hook_;
 };
 
 }  // namespace cctl::shim

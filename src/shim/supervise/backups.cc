@@ -100,6 +100,7 @@ void Backups::load(const protocol::LoadRequest& request, ReplyTo<protocol::LoadR
     return done(fail(Code::kRefused, "{} is no longer the primary", instanceName(ref)));
   Instance& instance = instanceOf(ref);
   if (instance.load) return done(fail(Code::kRefused, "another restore is in progress"));
+  if (instance.run) instance.run->yieldToRequest();
   instance.run.reset();  // a requested one begins again afterwards
   instance.on_loaded = std::move(done);
   instance.load = std::make_unique<LoadRun>(platform_, *current, request, instance.record,
@@ -135,7 +136,9 @@ protocol::BackupStatus Backups::status(const Generation& generation) {
           .check = record.check,
           .verify = record.verify,
           .lineage = generation.member() != nullptr ? lineageOf(record) : protocol::BackupLineage(),
-          .gap = generation.isStandby() ? "" : record.gap};
+          .gap = generation.isStandby() ? "" : record.gap,
+          .waits_since = instance.run ? instance.run->waitsSince() : std::nullopt,
+          .min_serving = instance.run ? instance.run->settings().min_serving : 0};
 }
 
 protocol::BackupProgress Backups::progress(const InstanceRef& ref) const {
@@ -177,6 +180,7 @@ void Backups::update(InstanceRef ref) {
   if (instance.load) return;
   if (instance.run) {
     instance.run->follow();
+    if (!instance.waiting.empty()) instance.run->yieldToRequest();
     // Whoever waits for the backup may need the instance next.
     if (!instance.run->outcome() || (currentOf(ref) != nullptr && currentOf(ref)->isPaused()))
       return;

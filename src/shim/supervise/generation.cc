@@ -69,7 +69,10 @@ void Generation::rerender(protocol::GenerationSpec spec) {
 }
 
 void Generation::addImpairments(protocol::InstanceStatus& status) const {
+  if (isPaused() && pause_has_turn_) status.backup_turn = protocol::RestartTurn::kGranted;
   if (state_.phase != Phase::kReady) return;
+  status.backup_turn = backup_turn_;
+  if (backup_turn_ != protocol::RestartTurn::kNone) status.note = "its backup waits for its turn";
   status.failing_check = health_.failingCheck();
   if (status.failing_check)
     status.failing_check->answer = redact(status.failing_check->answer, secrets_);
@@ -83,7 +86,12 @@ void Generation::recheck(Health::RecheckDone done) {
   });
 }
 
+void Generation::setBackupTurn(protocol::RestartTurn turn) {
+  if (std::exchange(backup_turn_, turn) != turn) platform_.on_state_change(id_.ref);
+}
+
 void Generation::pause() {
+  pause_has_turn_ = backup_turn_ == protocol::RestartTurn::kGranted;
   pause_ = Pause::kStopping;
   ready_before_pause_ = state_.since;
   post(on::Restart{});
@@ -108,6 +116,7 @@ void Generation::park() {
   if (state_.on_schedule) return post(on::EndRun{"stopped with the owner of its data"});
   if (state_.phase == Phase::kReady && owner_.access(spec_) == DataAccess::kPaused) {
     pause_ = Pause::kStarting;
+    pause_has_turn_ = false;
     ready_before_pause_ = state_.since;
   }
   awaits_owner_ = true;

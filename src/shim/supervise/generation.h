@@ -56,6 +56,8 @@ class Generation {
   // From pause() until it is ready again, or its start has failed.
   bool isPaused() const { return pause_ != Pause::kNone && record().up; }
   bool isDownForPause() const { return pause_ == Pause::kDown; }
+  // Shows in its status. A turn that is granted at pause() stays so until the pause has ended.
+  void setBackupTurn(protocol::RestartTurn turn);
   WallTime readyBeforePause() const { return ready_before_pause_; }
 
   // Every start is parked until its access to the data of others is open. park() restarts it to get
@@ -108,6 +110,8 @@ class Generation {
   Timer deadline_;
   Pause pause_ = Pause::kNone;
   WallTime ready_before_pause_{};
+  protocol::RestartTurn backup_turn_ = protocol::RestartTurn::kNone;
+  bool pause_has_turn_ = false;
   std::optional<StartCause> parked_;
   bool awaits_owner_ = false;
   std::list<LifecycleEvent> queue_;  // the first is being handled

@@ -139,6 +139,8 @@ struct Platform {
   size_t starts_at_once = 1;  // see decide/start_turns.h
   // Whether an operator has taken this generation out of traffic.
   std::function<bool(const protocol::GenerationSpec&)> is_drained{};
+  // As they were last pushed to this host. Unset: a backup waits for no slot.
+  std::function<std::vector<Endpoint>(const std::string& service)> registered_endpoints{};
 };
 
 }  // namespace cctl::shim

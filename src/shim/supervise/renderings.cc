@@ -6,37 +6,10 @@
 #include "shim/decide/reports.h"
 #include "shim/releases/generation_files.h"
 #include "shim/supervise/check_trial.h"
+#include "shim/supervise/service_commands.h"
 
 namespace cctl::shim {
 namespace {
-
-constexpr size_t kShownOutput = 2u << 10;
-
-// The end of `output`, as indented lines that each follow a newline.
-std::string quoteOutput(std::string_view output) {
-  if (output.size() > kShownOutput) {
-    output = output.substr(output.size() - kShownOutput);
-    if (const size_t end = output.find('\n'); end < output.size() - 1) output.remove_prefix(end);
-  }
-  std::string quoted;
-  while (!output.empty()) {
-    const std::string_view line = output.substr(0, output.find('\n'));
-    if (!line.empty()) quoted += fmt::format("\n  {}", line);
-    output.remove_prefix(std::min(line.size() + 1, output.size()));
-  }
-  return quoted;
-}
-
-Result<void> outcomeOf(const CommandResult& result, const std::string& program,
-                       const std::vector<std::string>& secrets) {
-  if (result.succeeded()) return {};
-  std::string problem = result.timed_out_after
-                            ? "timed out after " + formatDuration(*result.timed_out_after)
-                            : result.describe();
-  if (!result.not_started) problem = program + ": " + problem;
-  return fail(Code::kFailed, "{}{}", redact(problem, secrets),
-              quoteOutput(redact(result.output, secrets)));
-}
 
 protocol::GenerationSpec reconfigured(protocol::GenerationSpec spec,
                                       const protocol::ReconfigureRequest& request) {
@@ -77,7 +50,7 @@ Command::Done Renderings::afterCommand(const protocol::GenerationSpec& spec,
                                        const protocol::TimedCommand& command, ReplyTo<void> done) {
   return [this, id = GenerationId::of(spec), program = command.argv.front(), secrets = spec.secrets,
           done](const CommandResult& result) {
-    endBusy(id, [&] { done(outcomeOf(result, program, secrets)); });
+    endBusy(id, [&] { done(outcomeOfCommand(result, program, secrets)); });
   };
 }
 
@@ -226,6 +199,21 @@ void Renderings::reload(const GenerationId& id, int default_signal, ReplyTo<void
   if (!start)
     return on_reloaded(fail(Code::kFailed, "{}", redact(start.error().message, spec.secrets)));
   setBusy(id, (*start)(spec.reload->timeout, afterCommand(spec, *spec.reload, on_reloaded)));
+}
+
+void Renderings::preStop(const protocol::PreStopRequest& request, ReplyTo<protocol::Empty> done) {
+  const GenerationId id{request.instance, request.generation};
+  if (deferWhileBusy(id, [=, this] { preStop(request, done); })) return;
+  if (const auto fenced = checkToken(platform_, id.ref.service, request.caller); !fenced)
+    return done(fail(fenced.error()));
+  const Generation* target = generations_.find(id);
+  if (!hasPreStopToRun(target)) return done(protocol::Empty{});
+  journalRequest(storage_, id, request.caller, "pre_stop");
+  auto hook = startPreStop(platform_, *target, [=, this](const Result<void>& ran) {
+    endBusy(id, [&] { done(ran.map([] { return protocol::Empty{}; })); });
+  });
+  if (!hook) return done(fail(hook.error()));
+  setBusy(id, std::move(*hook));
 }
 
 // After a failed reload the process still uses the previous rendering. It is restored, so that the

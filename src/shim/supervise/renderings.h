@@ -1,9 +1,10 @@
 // Writes, checks, replaces and reloads the rendered files of generations.
 //
-// A generation runs one `check` or `reload` command at a time. Requests for it wait meanwhile, so
-// that renderings take effect in the order of their arrival.
+// A generation runs one `check`, `reload` or `pre_stop` command at a time. Requests for it wait
+// meanwhile, so that renderings take effect in the order of their arrival.
 #pragma once
 
+#include "protocol/pre_stop.h"
 #include "shim/supervise/generations.h"
 #include "shim/supervise/requests.h"
 
@@ -22,6 +23,7 @@ class Renderings {
   void rewrite(protocol::ReconfigureRequest request, ReplyTo<protocol::GenerationSpec> done);
   // The generation must not be busy.
   void reload(const GenerationId& id, int default_signal, ReplyTo<void> done);
+  void preStop(const protocol::PreStopRequest& request, ReplyTo<protocol::Empty> done);
   // If a command of the generation runs, calls `retry` after it and returns true.
   bool deferWhileBusy(const GenerationId& id, std::function<void()> retry);
 

@@ -74,13 +74,14 @@ bool keepsClientsWaiting(const Generation& generation) {
 bool isImpaired(const Generation& generation) {
   protocol::InstanceStatus status;
   generation.addImpairments(status);
-  return status.isImpaired();
+  return status.failsRepeatedCheck() || status.isRestartDue();
 }
 
 protocol::InstanceStatus statusIn(const InstanceRecord& instance, const Generation& generation) {
   protocol::InstanceStatus status = statusOf(generation.state(), generation.situation());
   generation.addImpairments(status);
   status.remade = instance.remade;
+  status.has_pre_stop = generation.spec().pre_stop.has_value();
   status.current = status.generation == instance.current;
   status.awaits_owner = generation.awaitsOwner();
   status.is_requested |= status.awaits_owner;
@@ -406,6 +407,10 @@ void Supervisor::signal(const protocol::SignalRequest& request, Done<protocol::E
     return done(fail(Code::kFailed, "{} does not run", instanceName(id.ref)));
   journalRequest(storage_, id, request.caller, fmt::format("signal {}", request.signal));
   done(protocol::Empty{});
+}
+
+void Supervisor::preStop(const protocol::PreStopRequest& request, Done<protocol::Empty> done) {
+  renderings_->preStop(request, std::move(done));
 }
 
 void Supervisor::recheck(const protocol::RecheckRequest& request,

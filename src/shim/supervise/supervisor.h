@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "protocol/instances.h"
+#include "protocol/pre_stop.h"
 #include "protocol/recheck.h"
 #include "shim/decide/generation_id.h"
 #include "shim/os/ports.h"
@@ -51,6 +52,7 @@ class Supervisor {
   void stop(const protocol::StopRequest& request, Done<protocol::StopReply> done);
   void restart(const protocol::RestartRequest& request, Done<protocol::StartReply> done);
   void signal(const protocol::SignalRequest& request, Done<protocol::Empty> done);
+  void preStop(const protocol::PreStopRequest& request, Done<protocol::Empty> done);
   void recheck(const protocol::RecheckRequest& request, Done<protocol::RecheckReply> done);
   // Starts a run of a scheduled job, and returns its start time.
   [[nodiscard]] Result<WallTime> runJob(const protocol::InstanceRef& ref,

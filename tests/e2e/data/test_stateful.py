@@ -119,6 +119,10 @@ class MoveTest(RedisCluster):
         self.assertEqual(self.ask("cache", "get", "kept"), (1, "yes"))
         self.assertIn("stateful: true", c.run("migrate", "cache/0", "--to", "host2", check=77).stderr)
 
+    def test_a_move_names_the_first_file_that_it_leaves_behind(self):
+        self.redis("unsaved", more="")
+        self.assertRegex(self.c.run("migrate", "unsaved/0").stderr, r"has left dump.rdb on host\d behind")
+
 
 class InterruptedMoveTest(RedisCluster):
     OPTIONS = {"real_disks": IS_FULL}

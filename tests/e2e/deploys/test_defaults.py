@@ -93,6 +93,28 @@ class ShortManifests(SharedCluster):
         self.assertIn("health.live", (done := self.c.run("apply", "late", check=3)).stdout + done.stderr)
         self.assertEqual(self.pids("late"), before)
 
+    def test_a_declared_low_port_can_be_bound(self):
+        self.short("low", "ports: {main: 81}\n", {"bin/run": LISTENER})
+        self.c.run("deploy", "low", "1")
+        self.assertNotEqual(self.c.run("run", "low", "--", "id", "-u").stdout, "0\n")
+
+    def test_a_long_start_or_stop_says_what_it_waits_for(self):
+        self.short("mute", "ports: {main: auto}\nstateful: true\n", {"bin/run": LISTENER.replace(
+            "server = ", "import signal; signal.signal(15, lambda *_: None)\nserver = ")})
+        self.c.bed.exec(1, "touch /etc/not-yet")
+        for command, text, end in (
+                (("deploy", "mute", "1"), "to listen on a port", "rm /etc/not-yet"),
+                (("stop", "mute", "--yes"), "`stop.grace` sets", "pkill -KILL -f 'services/mute/1/bin/ru[n]'")):
+            with self.c.start(*command) as running:
+                said = any(text in line for line in running.stderr)
+                self.c.bed.exec(1, end)
+                self.assertEqual((said, running.communicate() and running.returncode), (True, 0))
+
+    def test_a_tag_in_a_variable_is_refused_if_it_names_a_secret(self):
+        self.short("tagged", "vars: {key: '{{secret.password}}', other: '{{theirs}}'}\n")
+        self.addCleanup(pathlib.Path(self.c.inventory, "services/tagged.yaml").unlink)
+        self.assertEqual(re.findall(r"vars\.\w+: a tag", self.c.run("validate", check=65).stderr), ["vars.key: a tag"])
+
     def test_lasting_files_make_an_upgrade_stop_first(self):
         writer = "#!/bin/sh\nexec flock -n rows sh -c 'echo row >>rows; exec sleep 100000'\n"
         self.short("notes", files={"bin/run": writer}, versions="12")
@@ -137,6 +159,7 @@ class ShortManifests(SharedCluster):
         self.c.template("keyed.conf", 'password "{{secret.password}}"\n')
         self.short("keyed", "config: [{template: keyed.conf, path: keyed.conf}]\n")
         self.c.edit("keyed", "[bin/run]", "[bin/run, '{{secret.password}}']")
+        self.assertIn("`run` has the secret password", self.c.run("validate").stderr)
         self.assertIn("secret.password | raw", self.c.run("deploy", "keyed", "1", check=65).stderr)
         self.c.edit("keyed", "secret.password}}", "secret.password | raw}}")
         self.c.run("deploy", "keyed", "1")

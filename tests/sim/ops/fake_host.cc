@@ -15,6 +15,7 @@
 #include "protocol/host_room.h"
 #include "protocol/layer_files.h"
 #include "protocol/names_patch.h"
+#include "protocol/pre_stop.h"
 #include "protocol/recheck.h"
 #include "protocol/releases.h"
 #include "protocol/runs.h"
@@ -43,7 +44,7 @@ class Handler {
                 RestartRequest, ReconfigureRequest, SignalRequest, ForgetRequest, FenceRequest,
                 PushRequest, SpecPutRequest, SpecGetRequest, HooksRequest, ViewsRequest,
                 SettingsRequest, StaleViewsRequest, PortsRequest, ReachRequest, SecretsPutRequest,
-                SecretsGetRequest, SecretsRemoveRequest, NatRequest, RecheckRequest,
+                SecretsGetRequest, SecretsRemoveRequest, NatRequest, RecheckRequest, PreStopRequest,
                 ReleasesRequest, ReleaseShowRequest, ReleaseReadRequest, ReleaseRemoveRequest,
                 OfferRequest, HostFactsRequest, UnstagedRequest, DataInfoRequest, DataReadRequest,
                 DataWriteRequest, DataCommitRequest, BackupRequest, LineageRequest, LoadRequest,
@@ -286,6 +287,16 @@ class Handler {
                   request.instance.index);
     if (request.signal == SIGKILL) host_.killProcess(current->second, now_);
     if (request.reload) reload(current->second);
+    return Empty{};
+  }
+
+  // The fake hook succeeds, unless it is /bin/false.
+  Result<Empty> serve(const PreStopRequest& request) {
+    CCTL_TRY(FakeInstance * instance, find(request.instance, request.caller));
+    const auto found = instance->generations.find(request.generation);
+    if (found == instance->generations.end() || !found->second.ready()) return Empty{};
+    if (const auto& hook = found->second.spec->pre_stop; hook && hook->argv.front() == "/bin/false")
+      return fail(Code::kFailed, "pre_stop failed: /bin/false: exit status 1");
     return Empty{};
   }
 
@@ -735,6 +746,7 @@ std::vector<InstanceStatus> FakeHost::statuses(const std::string& service) const
       if (current && stopped && instance.held) status.note = "stopped by " + instance.held_by;
       if (current && stopped && instance.held) status.stopped_by = instance.held_by;
       status.stateful = generation.spec->stateful;
+      status.has_pre_stop = generation.spec->pre_stop.has_value();
       status.data_of = generation.spec->data_of;
       status.awaits_owner = status.is_requested = generation.is_parked && generation.up;
       if (generation.spec->schedule) status.job.emplace();

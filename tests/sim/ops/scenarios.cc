@@ -147,6 +147,8 @@ std::vector<Scenario> scenarios() {
        {{"svc", eight_at_2}},
        one_down},
       {"stop-first", baseWorld("start-first", "stop-first"), deploy("svc", "2"), at_2, one_down},
+      {"pre-stop", baseWorld("ports:", "hooks: {pre_stop: [bin/server]}\nports:"),
+       deploy("svc", "2"), at_2, one_down},
       {"passed-socket", baseWorld("main: auto", "main: {socket: true}"), deploy("svc", "2"), at_2,
        one_down},
       {"restarts-dependent", listed, deploy("svc", "2"), followed, one_down},

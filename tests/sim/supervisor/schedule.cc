@@ -47,6 +47,7 @@ protocol::GenerationSpec randomSpec(Machine& machine, const GenerationId& id) {
     return spec;
   }
   spec.reload = command;
+  if (id.generation % 2 == 0) spec.pre_stop = command;  // its backups run it
   spec.restart.backoff_max = Millis(1'000);
   spec.restart.limit_count = 4;
   spec.restart.retries_slowly = id.generation % 2 == 0;

@@ -17,12 +17,13 @@ run: [bin/app, 1.10, "true", ""]
 workdir: data
 shared: [uploads]
 failover: {after: 5s}
-hooks: {pre_deploy: {run: [a], timeout: 1m}, post_deploy: {run: [b], timeout: 1m}, pre_start: {run: [c], timeout: 1m}}
+hooks: {pre_deploy: {run: [a], timeout: 1m}, post_deploy: {run: [b], timeout: 1m}, pre_start: {run: [c], timeout: 1m},
+        pre_stop: {run: [f], timeout: 1m}}
 check: {run: [d], timeout: 1m}
 reload: {run: [e], timeout: 1m}
 tags: [public]
 ports: {main: {socket: true, public: true}, admin: {local: true}}
-config: [{template: page, path: a, mode: 0640}, {file: page, path: b}]
+config: [{template: page, path: a, mode: 0640}, {file: page, path: b, reload: false}]
 depends_on: [db]
 on_change: {db: restart}
 connect: {sql: {service: db, port: main, instance: 0, wait: 3s, wait_if_stopped: false, ordered: true,
@@ -38,7 +39,8 @@ user: auto
 capabilities: [net_bind_service]
 umask: 027
 boot: start
-limits: {memory: 1G, cpu: 0.5, nofile: 1024, nproc: 100, core: unlimited, memlock: 1M, stack: 8M}
+limits: {memory: 1G, cpu: 0.5, nofile: 1024, nproc: 100, core: unlimited, memlock: 1M, stack: 8M, nice: -1, cpus: 0-1,
+         oom_score: 1}
 health:
   start_timeout: 1m
   ready: {http: "main:/", host: a.test, status: 200, timeout: 1s, interval: 5s}

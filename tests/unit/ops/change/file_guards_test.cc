@@ -39,7 +39,7 @@ TEST_CASE_FIXTURE(MovedUploads, "file guards: a refusal and its override name th
 }
 
 TEST_CASE_FIXTURE(MovedUploads, "file guards: logs do not count") {
-  answer->lasting_files.emplace();
+  answer->lasting_files.clear();
   CHECK(run(world, apply()).done());
 }
 

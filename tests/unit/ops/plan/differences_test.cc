@@ -134,6 +134,27 @@ TEST_CASE("health: one instance at a time gets its turn to restart, and a primar
   }
 }
 
+TEST_CASE("health: the backup that has waited longest gets its turn, if min_serving allows") {
+  Snapshot snapshot = snapshotWith("rrr", "rrr");
+  snapshot.lapses.emplace();
+  for (const size_t host : {0U, 1U}) {
+    statusOn(snapshot, host).backup_turn = protocol::RestartTurn::kAwaited;
+    statusOn(snapshot, host).backup = {.waits_since = WallTime(std::chrono::hours(9 - host)),
+                                       .min_serving = 2};
+  }
+  CHECK(statesAfterRepair(snapshot) == "rur");
+  SUBCASE("a requested backup has stopped another") {
+    statusOn(snapshot, 2).backup = {.paused = true};
+    CHECK(statesAfterRepair(snapshot) == "rrr");
+  }
+  SUBCASE("too few others serve, which holds no restart for memory back") {
+    statusOn(snapshot, 2).state = protocol::InstanceState::kFailed;
+    CHECK(statesAfterRepair(snapshot) == "rru");
+    statusOn(snapshot, 0).restart_turn = protocol::RestartTurn::kAwaited;
+    CHECK(statesAfterRepair(snapshot) == "uru");
+  }
+}
+
 TEST_CASE("health: an endpoint is matched by instance, ports and version") {
   Snapshot snapshot = snapshotWith("r", "a");
   const Endpoint& endpoint = snapshot.published.front();

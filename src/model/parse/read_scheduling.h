@@ -1,0 +1,11 @@
+// Reads `limits.nice`, `limits.cpus` and `limits.oom_score`.
+#pragma once
+
+#include "model/core/scheduling.h"
+#include "model/parse/reader.h"
+
+namespace cctl {
+
+Scheduling readScheduling(MapReader& limits);
+
+}  // namespace cctl
