@@ -20,6 +20,7 @@
 #include "ops/core/probe.h"
 #include "ops/engine/change.h"
 #include "ops/fleet/other_cluster.h"
+#include "ops/fleet/shim_user.h"
 #include "ops/ports/peers.h"
 #include "transport/bootstrap.h"
 #include "transport/fan_out.h"
@@ -362,8 +363,7 @@ constexpr Millis kLongestStop{3'700'000};
 
 Result<protocol::Empty> takeOff(Context& context, const Leaving& leaving, bool purge) {
   const HostName& name = leaving.connection->name;
-  const std::optional<Become> become = (*context.inventory())->hosts.at(name).ssh.become;
-  const bool sudo = become ? become == Become::kSudo : leaving.needs_root;
+  const bool sudo = ops::usesSudo((*context.inventory())->hosts.at(name), leaving.needs_root);
   ssh::ExecRequest request;
   request.command = ssh::shScript(
       "[ -e \"$1/shim/current\" ] || { echo 'no shim is there' >&2; exit 3; }; " +

@@ -6,6 +6,7 @@
 #include "model/core/image_layout.h"
 #include "model/place/placement.h"
 #include "ops/fleet/other_cluster.h"
+#include "ops/fleet/shim_user.h"
 #include "ops/ingress/ingress_record.h"
 #include "ops/state/records.h"
 #include "protocol/staging.h"
@@ -69,8 +70,7 @@ Result<void> checkHostAccepts(ops::HostPool& pool, const HostName& name, const M
     return checkPortsOfNewIngress(pool, *host, probe.root, manifest);
   CCTL_CHECK(checkArchitectureOfBuild(name, probe.machine, manifest));
   if (probe.shim_info) return {};
-  const std::optional<Become> become = inventory.hosts.at(name).ssh.become;
-  if (probe.uid != 0 && (become ? become != Become::kSudo : !probe.needs_root) &&
+  if (probe.uid != 0 && !ops::usesSudo(inventory.hosts.at(name), probe.needs_root) &&
       manifest.needsRootShim())
     return fail(Code::kBadInput, "{}: {} needs root; set `ssh: {{become: sudo}}` in cluster.yaml",
                 name, manifest.container ? "an image" : "`user: auto`");

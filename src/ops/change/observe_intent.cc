@@ -119,13 +119,13 @@ Result<void> leaveOutHostsWithoutSecrets(Operation& operation, const Desired& de
        hostsWithoutSecrets(operation, *intent.setting.inventory, intent.manifest(),
                            intent.setting.context->secrets))
     if (std::ranges::count(used, host) > 0)
-      unfit.emplace(host, why.context(host.str()));
+      unfit.emplace(host, Error{Code::kNotFound, fmt::format("{}: {}", host, why.message)});
     else if (!intent.isMove())
       operation.warnOnce(intent.service().str(),
                          fmt::format("{} cannot take an instance: {}", host, why.message));
   if (unfit.empty()) return {};
-  const Error refusal =
-      unfit.begin()->second.context(fmt::format("{} was not changed", intent.service()));
+  const Error refusal{Code::kBadInput, fmt::format("{} was not changed: {}", intent.service(),
+                                                   unfit.begin()->second.message)};
   CCTL_TRY(HostErrors skipped,
            hostsToSkip(intent.policy(), {.errors = unfit,
                                          .refusal = refusal,

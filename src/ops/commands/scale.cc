@@ -15,6 +15,7 @@
 #include "ops/placement/host_sizes.h"
 #include "ops/placement/scaling.h"
 #include "ops/plan/ownership.h"
+#include "ops/plan/pre_stops.h"
 #include "ops/plan/targets.h"
 #include "ops/rendering/deployed.h"
 #include "ops/serving/availability.h"
@@ -185,6 +186,7 @@ Result<Planned> planShrinking(Operation& operation, const ScaleRequest& request,
   }
   Plan plan = planOf({WithdrawStep{instancesOf(intent.instances)},
                       DrainStep{currentGenerations(intent.reachable()), upgrade.drain}});
+  plan.pre_stops = findPreStops(snapshot);
   return Planned{std::move(intent), std::move(snapshot), std::move(plan)};
 }
 
@@ -194,6 +196,7 @@ Result<void> removeSurplus(Operation& operation, Lease& lease, const Resizing& r
   const Intent& intent = planned.intent;
   const PlanOutcome withdrawn = executeOrUndo({operation, lease, intent}, planned.plan);
   if (withdrawn.error) return fail(*withdrawn.error);
+  appendTo(outcome.failures, withdrawn.results.late_failures);
   if (const auto recorded =
           recordEdit(operation, resizing.service(), recordScale(resizing.scale, intent.instances));
       !recorded)

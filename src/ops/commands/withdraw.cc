@@ -4,7 +4,9 @@
 #include <deque>
 
 #include "ops/change/finish.h"
+#include "ops/core/observe.h"
 #include "ops/engine/executor.h"
+#include "ops/plan/pre_stops.h"
 #include "ops/rendering/deployed.h"
 
 namespace cctl::ops {
@@ -31,7 +33,12 @@ Result<void> withdrawAndDrain(Operation& operation, const Change& change,
     all.push_back(
         {{operation, change.lease(service), intent}, intent.instances, planOf({steps.back()})});
     Withdrawal& one = all.back();
-    one.progress = execute(one.run, planOf({steps.front()}));
+    Plan withdrawal = planOf({steps.front()});
+    if (one.run.manifest().hooks.pre_stop && one.leaving.size() < published.endpoints.size())
+      withdrawal.pre_stops = findPreStops(observeService(operation, service).value_or(Snapshot()));
+    one.progress = execute(one.run, withdrawal);
+    for (const InstanceFailure& hook : one.progress.results.late_failures)
+      operation.events.warning(hook.id.text(), hook.problem);
     if (one.progress.error) return fail(*one.progress.error);
   }
   std::vector<std::optional<Error>> errors(all.size());

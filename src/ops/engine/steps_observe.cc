@@ -214,11 +214,16 @@ StepResult watchBatch(const Execution& run, const std::vector<InstanceId>& ids, 
 
 StepResult perform(const Execution& run, const ObserveStep& step, const Progress& progress) {
   const Timer end(run.operation.runtime(), step.duration);
+  const bool are_reloaded = std::ranges::all_of(step.items, [&](const InstanceId& id) {
+    const auto running = progress.results.started.find(id);
+    return running != progress.results.started.end() && running->second.is_reloaded;
+  });
   if (step.duration > Millis(0))
-    run.operation.events.phase(fmt::format(
-        "observing {} for {}",
-        counted(step.items.size(), step.rechecks ? "reloaded instance" : "new instance"),
-        humanDuration(step.duration)));
+    run.operation.events.phase(
+        fmt::format("observing {} for {}",
+                    counted(step.items.size(),
+                            step.rechecks || are_reloaded ? "reloaded instance" : "new instance"),
+                    humanDuration(step.duration)));
   StepResult result;
   Millis checked{0};
   while (!result.error) {

@@ -3,6 +3,7 @@
 #include <map>
 #include <nlohmann/json.hpp>
 
+#include "ops/fleet/shim_user.h"
 #include "protocol/diagnostics.h"
 #include "protocol/host_settings.h"
 #include "protocol/names.h"
@@ -76,6 +77,24 @@ class AbsentShim final : public ssh::Stream {
 
 std::unique_ptr<ShimClient> absentShim(const std::string& host, const std::string& why) {
   return std::make_unique<ShimClient>(std::make_unique<AbsentShim>(host, why), host);
+}
+
+void fillInAbsentShim(const std::string& cluster, const Host& host, const ssh::HostProbe& probe,
+                      HostConnection& connection) {
+  const bool root = probe.uid == 0 || usesSudo(host, probe.needs_root);
+  connection.root = probe.root;
+  connection.bare = true;
+  connection.hello = {};
+  connection.hello.protocol = protocol::kProtocolVersion;
+  connection.hello.cluster = cluster;
+  connection.hello.host = host.name.str();
+  connection.hello.root = probe.root;
+  connection.hello.uid = root ? 0 : static_cast<unsigned>(probe.uid);
+  connection.hello.user = root ? "root" : probe.user;
+  connection.hello.advertise = probe.server_address;
+  connection.shim = absentShim(
+      host.name.str(), connection.asleep ? "the shim there does not run" : "there is no shim yet");
+  connection.published_address = host.publishedAddress().value_or(probe.server_address);
 }
 
 }  // namespace cctl::ops

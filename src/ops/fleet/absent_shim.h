@@ -5,12 +5,18 @@
 #include <memory>
 #include <string>
 
+#include "ops/fleet/host_pool.h"
 #include "ops/fleet/shim_client.h"
+#include "transport/bootstrap.h"
 
 namespace cctl::ops {
 
 // Answers at once, from memory. Questions have empty answers; orders fail with kNotFound, saying
 // `why` there is none.
 std::unique_ptr<ShimClient> absentShim(const std::string& host, const std::string& why);
+
+// Makes `connection` bare, with the greeting that a shim on that host would give.
+void fillInAbsentShim(const std::string& cluster, const Host& host, const ssh::HostProbe& probe,
+                      HostConnection& connection);
 
 }  // namespace cctl::ops

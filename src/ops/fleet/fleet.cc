@@ -275,21 +275,7 @@ Result<void> Fleet::standIn(const Host& host, HostConnection& connection, const 
   CCTL_CHECK(checkRootOwner(inventory_, host.name, probe.root, ownerOfRoot(probe)));
   connection.asleep = probe.asleep;
   if (probe.shim_info && !connection.asleep) return fail(none);
-  const bool root =
-      probe.uid == 0 || host.ssh.become == Become::kSudo || (!host.ssh.become && probe.needs_root);
-  connection.root = probe.root;
-  connection.bare = true;
-  connection.hello = {};
-  connection.hello.protocol = protocol::kProtocolVersion;
-  connection.hello.cluster = inventory_.cluster;
-  connection.hello.host = host.name.str();
-  connection.hello.root = probe.root;
-  connection.hello.uid = root ? 0 : static_cast<unsigned>(probe.uid);
-  connection.hello.user = root ? "root" : probe.user;
-  connection.hello.advertise = probe.server_address;
-  connection.shim = absentShim(
-      host.name.str(), connection.asleep ? "the shim there does not run" : "there is no shim yet");
-  connection.published_address = host.publishedAddress().value_or(probe.server_address);
+  fillInAbsentShim(inventory_.cluster, host, probe, connection);
   if (connection.asleep) {
     connection.hello.registry_problem = "its shim does not run, and would be started";
     events_.warning(host.name.str(),

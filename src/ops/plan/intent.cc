@@ -140,6 +140,22 @@ Plan planSteps(const Snapshot& snapshot, const Intent& intent, const Batching& b
   return planRollout(input);
 }
 
+bool stopsWholeService(const Snapshot& snapshot, const Intent& intent) {
+  if (intent.action == Action::kRemove) return true;
+  if (intent.action != Action::kStop) return intent.isRollout() && intent.instances.empty();
+  return std::ranges::all_of(snapshot.desired.placement, [&](const auto& one) {
+    return isStopped(snapshot.desired, one.first) ||
+           std::ranges::count(intent.instances, InstanceId{snapshot.service, one.first},
+                              &Placed::instance) > 0;
+  });
+}
+
+// A recovery must not wait. Without a quorum, nobody knows which instances serve.
+bool runsPreStops(const Snapshot& snapshot, const Intent& intent) {
+  return !intent.is_recovery && !intent.without_quorum && intent.action != Action::kDrain &&
+         !stopsWholeService(snapshot, intent);
+}
+
 // A rollback and a move bring nothing that could be blamed, and `observe: 0s` asks for no checks.
 bool heedsLapses(const Intent& intent) {
   const Manifest& manifest = intent.manifest();
@@ -250,7 +266,7 @@ Plan planChange(const Snapshot& snapshot, const Intent& intent) {
   plan.before = before;
   plan.heeds_lapses = heedsLapses(intent);
   plan.resumes = intent.resumes;
-  plan.pre_stops = findPreStops(snapshot, intent);
+  if (runsPreStops(snapshot, intent)) plan.pre_stops = findPreStops(snapshot);
   if (is_guarded) guardWaves(manifest, findServing(snapshot), plan);
   return plan;
 }

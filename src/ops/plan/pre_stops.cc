@@ -7,16 +7,6 @@
 namespace cctl::ops {
 namespace {
 
-bool stopsWholeService(const Snapshot& snapshot, const Intent& intent) {
-  if (intent.action == Action::kRemove) return true;
-  if (intent.action != Action::kStop) return intent.isRollout() && intent.instances.empty();
-  return std::ranges::all_of(snapshot.desired.placement, [&](const auto& one) {
-    return isStopped(snapshot.desired, one.first) ||
-           std::ranges::count(intent.instances, InstanceId{snapshot.service, one.first},
-                              &Placed::instance) > 0;
-  });
-}
-
 template <typename Kind>
 bool actsOn(const Step& step, const OldGeneration& old) {
   const auto* kind = std::get_if<Kind>(&step);
@@ -31,14 +21,6 @@ std::vector<OldGeneration> findPreStops(const Snapshot& snapshot) {
     if (one.serves() && one.status != nullptr && one.status->has_pre_stop)
       found.push_back({one.id(), one.endpoint->host, one.status->generation, true});
   return found;
-}
-
-// Without a quorum, nobody knows which instances serve, or whether others stay.
-std::vector<OldGeneration> findPreStops(const Snapshot& snapshot, const Intent& intent) {
-  if (intent.is_recovery || intent.without_quorum || intent.action == Action::kDrain ||
-      stopsWholeService(snapshot, intent))
-    return {};
-  return findPreStops(snapshot);
 }
 
 bool takesOutOfService(const Step& step, const OldGeneration& old, const Results& so_far) {

@@ -30,12 +30,12 @@ Error backupInterrupted() {
 }  // namespace
 
 BackupRun::BackupRun(const Platform& platform, Generations& generations, Guests& guests,
-                     Order order, std::function<void()> on_end)
+                     Order order, std::function<void()> on_change)
     : platform_(platform),
       generations_(generations),
       guests_(guests),
       order_(std::move(order)),
-      on_end_(std::move(on_end)),
+      on_change_(std::move(on_change)),
       spec_(generations.find(order_.id)->spec()),
       process_(*generations.find(order_.id)->record().process),
       began_(platform.loop.now()) {
@@ -146,6 +146,7 @@ void BackupRun::awaitTurn(const BackupFindings& /*found*/) {
                             platform_.loop.clock().wall()};
   situation.of_leader.now = platform_.loop.now();
   const bool may_stop = turn_.mayStop(spec_, platform_.host, situation);
+  if (!may_stop && !waits_since_) on_change_();  // a request may be waiting for this backup
   const WallTime since = waits_since_.value_or(situation.wall);
   waits_since_ = may_stop ? std::nullopt : std::optional(since);
   const bool is_granted = turn_.turn() == protocol::RestartTurn::kGranted;
@@ -293,7 +294,7 @@ void BackupRun::end(Result<protocol::BackupReply> outcome) {
   waits_since_.reset();
   resume();
   outcome_ = std::move(outcome);
-  on_end_();
+  on_change_();
 }
 
 void BackupRun::resume() {

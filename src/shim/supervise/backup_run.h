@@ -24,9 +24,10 @@ class BackupRun {
     bool keeps_all = false;  // a proof reads the repository
   };
 
-  // The references must outlive it, and the generation must be ready. `on_end` must not destroy it.
+  // The references must outlive it, and the generation must be ready. `on_change` is called when it
+  // begins to wait for its turn, and at its end. It must not destroy it.
   BackupRun(const Platform& platform, Generations& generations, Guests& guests, Order order,
-            std::function<void()> on_end);
+            std::function<void()> on_change);
 
   // Call it after each change of the generation.
   void follow();
@@ -73,7 +74,7 @@ class BackupRun {
   Generations& generations_;
   Guests& guests_;
   const Order order_;
-  const std::function<void()> on_end_;
+  const std::function<void()> on_change_;
   const protocol::GenerationSpec spec_;
   const ProcessRecord process_;
   SteadyTime began_;  // without the wait for its turn

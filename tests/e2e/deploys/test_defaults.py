@@ -111,7 +111,7 @@ class ShortManifests(SharedCluster):
                 self.assertEqual((said, running.communicate() and running.returncode), (True, 0))
 
     def test_a_tag_in_a_variable_is_refused_if_it_names_a_secret(self):
-        self.short("tagged", "vars: {key: '{{secret.password}}', other: '{{theirs}}'}\n")
+        self.short("tagged", "vars: {key: '{{secret.password}}', other: '{{theirs}}'}\n", versions="")
         self.addCleanup(pathlib.Path(self.c.inventory, "services/tagged.yaml").unlink)
         self.assertEqual(re.findall(r"vars\.\w+: a tag", self.c.run("validate", check=65).stderr), ["vars.key: a tag"])
 

@@ -70,7 +70,7 @@ class Lists(Scenarios):
         self.deploy("mesh")
         before = self.pids("mesh")
         steps, done = self.c.run_faulty(0, "kill", "migrate", "mesh/2", "--to", self.spare_host("mesh"))
-        self.assertEqual((done.returncode, done.stderr.count("warning")), (0, 0), done.stderr)
+        self.assertEqual((done.returncode, "`peers`" in done.stderr), (0, False), done.stderr)
         self.assertEqual([one for one in steps if one in ("stop", "reload", "start")],
                          ["stop", "reload", "reload", "start"])
         self.check_peers("mesh", 7101)
@@ -119,7 +119,7 @@ class PreStop(SharedCluster):
     """The hook notes its instance, its process, and whether its host still lists that process."""
 
     HOOK = ('grep -c "\\"main\\": *$PORT" /opt/clusterctl/registry/services/{{service}}.json | '
-            'sed "s|^|{{instance.name}} $MAINPID |" >>/var/tmp/{{service}}; . /var/tmp/{{service}}.sh')
+            'sed "s|^|{{instance.name}} $CLUSTERCTL_PID |" >>/var/tmp/{{service}}; . /var/tmp/{{service}}.sh')
 
     def deploy(self, name, **keys):
         self.name = name
@@ -180,7 +180,7 @@ class PreStop(SharedCluster):
         self.c.run("apply", "stubborn", "--yes")
         self.assertEqual(self.pids("stubborn"), before)
         self.sabotage("sleep 1000")
-        self.assertIn("timed out after 200ms", self.c.run("stop", "stubborn/0", "--yes", check=2).stderr)
+        self.assertIn("timed out after 200ms", self.c.run("stop", "stubborn/0", "--yes", check=2).stdout)
         self.assertEqual(len(self.c.endpoints("stubborn")), 1)
 
 
