@@ -301,6 +301,10 @@ static Result<OneOffRendering> renderWithHooks(const HostConnection& host,
   spec.secrets = std::move(rendered.secrets);
   spec.facts = std::move(rendered.facts);
   spec.needs = needsOf(*input.endpoints);
+  // A member's address counts whether or not it is published.
+  for (const auto& [service, members] : render.members)
+    for (const PeerInstance& one : members.instances)
+      spec.needs.push_back(fmt::format("{} {}", service, one.address));
   spec.ports = input.ports;
   for (RenderedFile& file : rendered.files)
     spec.config.push_back({file.path, fmt::format("{:04o}", file.mode), std::move(file.content)});

@@ -54,11 +54,11 @@ Result<MemberList> membersOf(Operation& operation, const ServiceName& service,
       unpublished.push_back(one);
   CCTL_TRY(const auto others, withAddresses(operation, unpublished));
   appendTo(members.instances, others);
+  // The members' hosts may all be down, which must not keep their clients from starting.
   std::optional<Spec> deployed;
-  if (!desired.spec_digest.empty()) {
-    CCTL_TRY(deployed,
-             fetchSpecIfEdited(operation, service, Version(desired.version), desired.spec_digest));
-  }
+  if (!desired.spec_digest.empty())
+    deployed = fetchSpecIfEdited(operation, service, Version(desired.version), desired.spec_digest)
+                   .value_or(std::nullopt);
   if (const Manifest* manifest =
           deployed ? &deployed->manifest : operation.inventory().findService(service))
     members.fixed_ports = fixedPortsOf(*manifest);

@@ -47,7 +47,7 @@ class TurnsTest(unittest.TestCase):
         self.assertEqual(self.changes()[before:], [])
 
         c.text("start", "member/2")
-        before = len(self.changes())
+        before += 1
         wait_for(lambda: len({host for _, what, host in self.changes()[before:] if what == "up"}) == 3, 300,
                  "a backup of each")
         changes = [one[1:] for one in self.changes()[before:]]

@@ -59,6 +59,19 @@ class Lists(Scenarios):
         self.assertEqual(self.configs("node"), [self.listed(self.hosts("raft"), 7100)])
         self.assertNotEqual(self.pids("node"), before[0])
 
+    def test_a_client_restarts_for_a_member_that_has_moved_while_it_was_stopped(self):
+        self.service("idle", "", 7106, stateful=True, place={"hosts": ["host1", "host2"]})
+        self.service("user", LIST % ("members.idle", "members.idle"), "auto", place={"hosts": ["host1"]},
+                     depends_on=["idle"])
+        self.deploy("idle")
+        self.deploy("user")
+        self.c.run("stop", "idle/1", "--yes")
+        before = self.pids("user")
+        self.c.edit("idle", "host2", "host3")
+        self.c.run("apply", "idle", "--yes")
+        self.assertEqual(self.configs("user"), [self.listed(["host1", "host3"], 7106)])
+        self.assertNotEqual(self.pids("user"), before)
+
     def test_members_of_another_service_are_an_error(self):
         self.service("lone", LIST % ("members.raft", "members.raft"), "auto")
         done = self.c.run("validate", check=65)

@@ -2,6 +2,7 @@
 
 import abc
 import base64
+import contextlib
 import itertools
 import json
 import ssl
@@ -30,6 +31,12 @@ class Connection:
             self.socket.close()
             raise
         self.file = self.socket.makefile("rb")
+
+    @contextlib.contextmanager
+    def closed_on_error(self):
+        with contextlib.ExitStack() as stack:
+            yield stack.enter_context(self)
+            stack.pop_all()
 
     def __enter__(self):
         return self
@@ -212,8 +219,8 @@ class NatsTest(Tasks, unittest.TestCase):
         return {host: (home / f"host{host}.pem").read_text().splitlines()[2] for host in HOSTS}
 
     def connect(self, password, timeout):
-        connection = Nats(self.c.bed, next(self.addresses), 4222, timeout)
-        connection.log_in(self.authority, password)
+        with Nats(self.c.bed, next(self.addresses), 4222, timeout).closed_on_error() as connection:
+            connection.log_in(self.authority, password)
         return connection
 
     def write(self, connection, number):
@@ -243,8 +250,8 @@ class SentinelTest(Tasks, unittest.TestCase):
     def connect(self, password, timeout):
         with Redis(self.c.bed, next(self.addresses), 26379, timeout) as sentinel:
             address, port = sentinel("sentinel", "get-master-addr-by-name", "main")
-        connection = Redis(self.c.bed, address, int(port), timeout)
-        connection("auth", json.dumps(password))
+        with Redis(self.c.bed, address, int(port), timeout).closed_on_error() as connection:
+            connection("auth", json.dumps(password))
         return connection
 
     def write(self, connection, number):
