@@ -123,6 +123,8 @@ def alternatives(type_name: str) -> list[str]:
 
 def syntax(type_name: str) -> str:
     if len(choices := alternatives(type_name)) > 1:
+        if choices[1] == f"[{choices[0]}]":
+            return ", or ".join([syntax(choices[0]), "a list of them", *map(syntax, choices[2:])])
         return ", or ".join(map(syntax, choices))
     if type_name in ("map", "names"):
         return "map"

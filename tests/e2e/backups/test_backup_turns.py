@@ -29,7 +29,8 @@ class TurnsTest(unittest.TestCase):
     def test_the_leader_gives_turns_and_keeps_min_serving(self):
         self.c = c = self.enterContext(BackupCluster(3))
         c.manifest("member", json.dumps({
-            "service": "member", "release": "none", "stateful": True, "user": "root", "place": {"group": "all", "count": 3},
+            "service": "member", "release": "none", "stateful": True, "user": "root",
+            "place": {"group": "all", "count": 3},
             "run": ["sh", "-c", MEMBER], "upgrade": {"min_serving": 2, "observe": "0s", "drain": "1s"},
             "health": {"ready": {"exec": ["sh", "-c", "tail -1 /var/tmp/changes | grep -q up"]}},
             "hooks": {"pre_stop": ["sh", "-c", "echo $(date +%s.%N) hook >>/var/tmp/changes"]},

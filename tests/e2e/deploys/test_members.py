@@ -275,7 +275,8 @@ class SecretsOfHosts(SharedCluster):
             self.c.bed.kill(2)
             self.addCleanup(self.c.await_host, 2)
             self.addCleanup(self.c.bed.boot, 2)
-            self.c.wait_for(lambda: re.search(r"spare/0.*host4", self.c.run("resolve", "spare", check=None).stdout), 120)
+            self.c.wait_for(lambda: re.search(r"spare/0.*host4", self.c.run("resolve", "spare", check=None).stdout),
+                            120)
             self.assertNotRegex(master.log(), "spare/0.*host3")
         self.assertEqual(self.served(), {"host4": "spare-key-of-4"})
 

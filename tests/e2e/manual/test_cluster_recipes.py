@@ -96,7 +96,8 @@ class Tasks(abc.ABC):
         self.password = "first-password"
         self.passwords = [self.password]
         c.edit("../cluster", "groups: {", f"registry: {{hosts: [host1]}}\ngroups: {{{group}: 'host[2-5]', ")
-        c.edit("../cluster", "secrets: {", "secrets: {redis_password: {env: REDIS_PASSWORD}, redis_admin: {env: ADMIN}, ")
+        c.edit("../cluster", "secrets: {",
+               "secrets: {redis_password: {env: REDIS_PASSWORD}, redis_admin: {env: ADMIN}, ")
         base = c.environment()
         self.enterContext(mock.patch.object(c, "environment", lambda: {
             **base, "NATS_PASSWORD": self.password, "REDIS_PASSWORD": self.password, "ADMIN": "it's \"admin\""}))
@@ -212,8 +213,9 @@ class NatsTest(Tasks, unittest.TestCase):
         subprocess.run([*request, "-subj", "/CN=ca", "-keyout", home / "ca.key", "-out", self.authority],
                        check=True, capture_output=True)
         for host in HOSTS:
-            made = subprocess.run([*request, "-subj", f"/CN=host{host}", "-CA", self.authority, "-CAkey", home / "ca.key",
-                                   "-addext", f"subjectAltName=IP:{self.c.bed.addr(host)}", "-keyout", "-"],
+            made = subprocess.run([*request, "-subj", f"/CN=host{host}", "-CA", self.authority,
+                                   "-CAkey", home / "ca.key", "-keyout", "-",
+                                   "-addext", f"subjectAltName=IP:{self.c.bed.addr(host)}"],
                                   check=True, capture_output=True)
             (home / f"host{host}.pem").write_bytes(made.stdout)
         return {host: (home / f"host{host}.pem").read_text().splitlines()[2] for host in HOSTS}
