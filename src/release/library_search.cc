@@ -5,6 +5,7 @@
 
 #include "base/split.h"
 #include "model/core/utf8.h"
+#include "release/fit.h"
 
 namespace cctl::release {
 namespace {
@@ -110,23 +111,37 @@ std::vector<std::string> LibrarySearch::factNames() const {
   return {names.begin(), names.end()};
 }
 
-ReleaseInfo LibrarySearch::withoutFound(ReleaseInfo release,
-                                        const std::set<std::string>& paths) const {
+ReleaseInfo LibrarySearch::withoutFound(ReleaseInfo release, const std::set<std::string>& paths,
+                                        const std::set<std::string>& in_use) const {
   const auto exists = [&](const std::string& path) { return paths.contains(path); };
   const auto finds = [&](const ElfNeeds& elf, const std::string& name) {
     const auto found = candidates_.find({elf.path, name});
     return found != candidates_.end() && std::ranges::any_of(found->second, exists);
   };
   // The loader takes a program's needs first, and does not search again for a name that it has.
-  std::set<std::string> loaded_by_programs;
-  for (const ElfNeeds& elf : release.elf)
-    for (const std::string& name : elf.needed)
-      if (!elf.interpreter.empty() && finds(elf, name)) loaded_by_programs.insert(name);
-  for (ElfNeeds& elf : release.elf)
+  // So a library gets the names that all its programs in use have. If it has no such program, as a
+  // plugin has none, any program may load it.
+  std::set<std::string> of_any_program;
+  std::map<std::string, std::set<std::string>> of_own_programs;  // by the library's path
+  for (const ElfNeeds& program : release.elf) {
+    if (program.interpreter.empty()) continue;
+    std::set<std::string> loaded;
+    for (const std::string& name : program.needed)
+      if (finds(program, name)) loaded.insert(name);
+    of_any_program.insert(loaded.begin(), loaded.end());
+    if (!in_use.contains(program.path)) continue;
+    for (const std::string& library : elfFilesInUse(release, {program.path}))
+      std::erase_if(of_own_programs.try_emplace(library, loaded).first->second,
+                    [&](const std::string& name) { return !loaded.contains(name); });
+  }
+  for (ElfNeeds& elf : release.elf) {
+    const auto own = of_own_programs.find(elf.path);
+    const auto& loaded = own != of_own_programs.end() ? own->second : of_any_program;
     std::erase_if(elf.needed, [&](const std::string& name) {
       return has_unknown_directory_ || finds(elf, name) ||
-             (elf.interpreter.empty() && loaded_by_programs.contains(name));
+             (elf.interpreter.empty() && loaded.contains(name));
     });
+  }
   return release;
 }
 

@@ -20,8 +20,10 @@ class LibrarySearch {
   // The questions for a host, as in protocol::HostFactsRequest.
   std::vector<std::string> factNames() const;
   // The release without the needs that one of these existing paths meets. A directory whose name
-  // only a rendering gives could have any library, so it meets all needs.
-  ReleaseInfo withoutFound(ReleaseInfo release, const std::set<std::string>& paths) const;
+  // only a rendering gives could have any library, so it meets all needs. `in_use` is the result of
+  // elfFilesInUse().
+  ReleaseInfo withoutFound(ReleaseInfo release, const std::set<std::string>& paths,
+                           const std::set<std::string>& in_use) const;
 
  private:
   // By the path of an ELF file and the name of a library that the release lacks.

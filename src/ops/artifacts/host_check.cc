@@ -124,8 +124,8 @@ release::Fit HostCheck::fitOf(const release::ProbedHost& host) const {
   };
   const std::lock_guard lock(mutex_);
   if (!last_host_ || fields(*last_host_) != fields(host)) {
-    last_fit_ =
-        release::judgeFit(libraries_.withoutFound(release_, host.paths), elf_in_use_, host.facts);
+    last_fit_ = release::judgeFit(libraries_.withoutFound(release_, host.paths, elf_in_use_),
+                                  elf_in_use_, host.facts);
     last_host_ = host;
   }
   return last_fit_;

@@ -2,6 +2,8 @@
 
 #include <doctest/doctest.h>
 
+#include "release/fit.h"
+
 namespace cctl::release::library_search_test {
 namespace {
 
@@ -19,7 +21,7 @@ std::string missingWith(const std::string& run_path, bool is_runpath, const std:
   for (const std::string& name : search.factNames())
     if (name.starts_with("path:/opt/v/lib64/lib")) found.insert(name.substr(5));
   std::string missing;
-  for (const ElfNeeds& elf : search.withoutFound(release, found).elf)
+  for (const ElfNeeds& elf : search.withoutFound(release, found, {}).elf)
     for (const std::string& name : elf.needed)
       if (name != "libown.so") missing += name + " ";
   return missing;
@@ -39,9 +41,27 @@ TEST_CASE("library search: a library gets what its program has loaded, and anoth
                  {"bin/other", "x86_64", "/ld.so", {"libv.so"}, ""},
                  {"lib/libown.so", "x86_64", "", {"libv.so"}, ""}};
   release.elf[0].has_runpath = true;
-  const ReleaseInfo left = LibrarySearch(release, "").withoutFound(release, {"/opt/v/libv.so"});
+  const ReleaseInfo left = LibrarySearch(release, "").withoutFound(release, {"/opt/v/libv.so"}, {});
   CHECK(left.elf[1].needed.size() == 1);
   CHECK(left.elf[2].needed.empty());
+}
+
+TEST_CASE("library search: a library gets nothing from a program that runs in another process") {
+  ReleaseInfo release;
+  release.elf = {{"bin/app", "x86_64", "/ld.so", {"libown.so"}, ""},
+                 {"bin/tool", "x86_64", "/ld.so", {"libown.so", "libv.so"}, "", "/opt/v"},
+                 {"lib/libown.so", "x86_64", "", {"libv.so"}, ""}};
+  release.elf[1].has_runpath = true;
+  for (const ElfNeeds& elf : release.elf) release.files.push_back({elf.path, 0555, 1, "", ""});
+  const auto lacks_it = [&](const std::vector<std::string>& words) {
+    const ReleaseInfo left =
+        LibrarySearch(release, "")
+            .withoutFound(release, {"/opt/v/libv.so"}, elfFilesInUse(release, words));
+    return !left.elf[2].needed.empty();
+  };
+  CHECK(lacks_it({"bin/app"}));
+  CHECK(lacks_it({"bin/tool", "bin/app"}));
+  CHECK_FALSE(lacks_it({"bin/tool"}));
 }
 
 TEST_CASE("library search: the loader's tokens, links to the host, and templates") {
