@@ -63,8 +63,13 @@ class Tally {
 Json pastProblemsJson(const std::vector<ClusterEvent>& events,
                       const std::vector<ClusterProblem>& current) {
   std::set<std::tuple<std::string_view, int, std::string_view>> troubled;
-  for (const ClusterProblem& problem : current)
+  for (const ClusterProblem& problem : current) {
     troubled.emplace(problem.service, problem.index.value_or(-1), problem.host);
+    if (!problem.critical) continue;
+    // The problem of an instance or a host can stand for the outage of a whole service.
+    if (!problem.service.empty()) troubled.emplace(problem.service, -1, "");
+    for (const std::string& service : problem.services) troubled.emplace(service, -1, "");
+  }
   std::vector<const ClusterEvent*> failures;
   for (const ClusterEvent& event : events)
     if (importanceOf(event) >= Importance::kWarning &&

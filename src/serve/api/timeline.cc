@@ -16,7 +16,7 @@ struct NotableKind {
   std::string_view category;
   Importance importance;
 };
-constexpr std::array<NotableKind, 17> kNotableKinds = {{
+constexpr std::array<NotableKind, 19> kNotableKinds = {{
     {"crash", "instance", Importance::kWarning},
     {"crash-loop", "instance", Importance::kCritical},
     {"failed", "instance", Importance::kCritical},
@@ -24,6 +24,8 @@ constexpr std::array<NotableKind, 17> kNotableKinds = {{
     {"healthy", "instance", Importance::kInfo},
     {"refused", "instance", Importance::kWarning},
     {"lost", "instance", Importance::kWarning},
+    {"service-down", "instance", Importance::kCritical},
+    {"service-up", "instance", Importance::kInfo},
     {"hook", "host", Importance::kWarning},
     {"view", "host", Importance::kWarning},
     {"shim-start", "host", Importance::kInfo},

@@ -27,7 +27,7 @@ bool isSameEvent(const StoredEvent& stored, const ClusterEvent& own, const std::
 bool continuesOutage(const StoredEvents& stored, const ClusterEvent& own) {
   if (!own.may_be_known) return false;
   const auto last = std::find_if(stored.rbegin(), stored.rend(), [&](const StoredEvent& one) {
-    return one.event.host == own.host && one.event.service.empty() && one.event.at < own.at;
+    return one.event.host == own.host && one.event.service == own.service && one.event.at < own.at;
   });
   return last != stored.rend() && last->event.kind == own.kind;
 }
@@ -107,7 +107,8 @@ Result<void> recordOutages(registry::Registers& registers, const std::vector<Clu
   return {};
 }
 
-OutageRecorder::OutageRecorder(ClusterAccess& cluster) : cluster_(cluster) {
+OutageRecorder::OutageRecorder(ClusterAccess& cluster)
+    : cluster_(cluster), summaries_(cluster.model()) {
   ticker_ = ops::systemRuntime().every(kRecordEvery, [this] {
     turn();
     return true;
@@ -121,12 +122,14 @@ void OutageRecorder::finish() {
 
 // A failed write is repeated at the next turn.
 void OutageRecorder::turn() {
+  const WallTime now = SystemClock().wall();
+  for (ClusterEvent& event : services_.follow(*summaries_.current(), now))
+    cluster_.model().addEvent(std::move(event));
   for (ClusterEvent& event : cluster_.model().eventsAfter(last_event_)) {
     last_event_ = event.id;
     if (isOutageEvent(event)) pending_.push_back(std::move(event));
   }
   const MasterView master = cluster_.model().master();
-  const WallTime now = SystemClock().wall();
   if (master.has_quorum && !master.leads && !master.leader.empty())
     std::erase_if(pending_, [&](const auto& one) { return now - one.at > kSameVerdictWithin; });
   if (pending_.size() > kMostStoredEvents)

@@ -1,7 +1,10 @@
-// The register `outages`: the masters' last events about hosts and failovers. No journal has them.
+// The register `outages`: the masters' last events about hosts, failovers and services that did not
+// serve. No journal has them.
 #pragma once
 
 #include "serve/core/cluster_access.h"
+#include "serve/core/cluster_summary.h"
+#include "serve/core/service_outages.h"
 
 namespace cctl::serve {
 
@@ -35,6 +38,8 @@ class OutageRecorder {
   void turn();
 
   ClusterAccess& cluster_;
+  SummaryCache summaries_;
+  ServiceOutages services_;
   uint64_t last_event_ = 0;
   std::vector<ClusterEvent> pending_;
   std::unique_ptr<ops::Ticker> ticker_;
