@@ -334,7 +334,7 @@ Remedies forFailure(const ServiceFacts& facts, std::optional<int> index) {
   return steps;
 }
 
-Remedies forCommonFailure(const ServiceFacts& facts, int index) {
+Remedies forCommonFailure(const ServiceFacts& facts, std::optional<int> index) {
   Remedies steps = forFailure(facts, index);
   std::stable_partition(steps.begin(), steps.end(),
                         [](const NextStep& one) { return one.aim != Aim::kRepair; });

@@ -60,8 +60,8 @@ Remedies forBadSpareHost(const HostName& host);
 std::string adviceOnShortfall(const ServiceName& service);
 // For an instance that has failed, or without an index, for the whole service.
 Remedies forFailure(const ServiceFacts& facts, std::optional<int> index);
-// For an instance that fails as all others do. A rollback comes before a restart.
-Remedies forCommonFailure(const ServiceFacts& facts, int index);
+// The same if all instances fail alike. A rollback comes before a restart.
+Remedies forCommonFailure(const ServiceFacts& facts, std::optional<int> index);
 // For an instance that fails while its peers serve on other hosts.
 Remedies forFailureOnHost(const ServiceFacts& facts, int index, const HostName& host,
                           bool can_move);

@@ -274,8 +274,8 @@ void AlertLedger::followHosts(const AlertInput& input) {
     raise(input, key,
           {.event = *problem.alert,
            .host = problem.host,
-           .summary = fmt::format("{} {}", problem.host,
-                                  problem.host_state.empty() ? problem.text : problem.host_state),
+           .summary = problem.host_state.empty() ? about(problem.host, problem.text)
+                                                 : problem.host + " " + problem.host_state,
            .detail = detail,
            .variant = std::string(hostStateName(*input.cluster.stateOf(problem.host))),
            .instances =

@@ -68,11 +68,12 @@ void addMasterMetrics(const ClusterSummary& summary, Exposition& out) {
                           [&](const ClusterProblem& one) { return one.critical == critical; }));
   for (const ClusterProblem& one : problems)
     out.add("problem", "A current problem.",
-            fmt::format("{},{},{},{},{}", metricLabel("kind", one.kindName()),
+            fmt::format("{},{},{},{},{}{}", metricLabel("kind", one.kindName()),
                         metricLabel("severity", one.critical ? "critical" : "warning"),
                         metricLabel("service", one.service),
                         metricLabel("index", one.index ? std::to_string(*one.index) : ""),
-                        metricLabel("host", one.host)),
+                        metricLabel("host", one.host),
+                        one.item.empty() ? "" : "," + metricLabel("item", one.item)),
             1);
 }
 

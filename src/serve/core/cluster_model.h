@@ -123,6 +123,7 @@ struct AlertView {
 
 // Something that stops working at a known time.
 struct Expiry {
+  std::string name;  // in the ID of its problem: "serve.tls", "token:ci"
   std::string what;  // "the certificate of serve.tls"
   WallTime at{};
   Millis notice{0};  // how long before that it is a problem
@@ -161,7 +162,8 @@ struct ClusterEvent {
   uint64_t id = 0;  // set by the model; starts again with the process
   WallTime at{};
   // The alert or event name of a journal entry ("crash", "ready", …), or one of the master's:
-  // "host-down", "host-unreachable", "host-up", "failover", "failover-failed", "brake", "leader".
+  // "host-down", "host-unreachable", "host-up", "failover", "failover-failed", "brake", "leader",
+  // "service-down", "service-up".
   std::string kind;
   std::string host;
   std::string service;
@@ -171,7 +173,7 @@ struct ClusterEvent {
   bool is_alert = false;     // the shim raised an alert with this journal entry
   std::vector<std::string> last_lines{};  // before a crash, for its alert; masked and bounded
   std::string from{};  // of a failover: the host that the instance has left, unless that is `host`
-  bool may_be_known = false;  // this master has never seen the host up, so its outage may be old
+  bool may_be_known = false;  // this master has not seen the outage begin, so it may be old
 };
 ClusterEvent journalEventOf(const HostName& host, const protocol::Event& event);
 

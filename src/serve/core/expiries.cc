@@ -30,7 +30,7 @@ std::optional<Expiry> readCertificateExpiry(const std::string& key, const std::s
   const auto validity =
       readFile(ssh::expandTilde(file, ssh::homeDirectory())).and_then(ops::validityOfCertificate);
   if (!validity) return std::nullopt;
-  return Expiry{"the certificate of " + key, validity->not_after,
+  return Expiry{key, "the certificate of " + key, validity->not_after,
                 noticeFor(validity->not_before, validity->not_after),
                 renewalStep("replace the certificate of " + key, command)};
 }
@@ -40,6 +40,13 @@ std::optional<Expiry> readServeExpiry(const Inventory& inventory) {
   return readCertificateExpiry("serve.tls", inventory.serve.tls->cert, "serve --install");
 }
 
+// An authority can certify any name that `by` asks for.
+bool maySignOff(const SignOff& rule, const release::AllowedSigner& line) {
+  const release::Signer signer{"", line.principals};
+  return rule.by.empty() || line.authority ||
+         std::ranges::any_of(rule.by, [&](const auto& pattern) { return signer.is(pattern); });
+}
+
 // A signer lasts as long as their last key. One who has left expires on purpose, so only the end
 // of the last `count` signers matters.
 std::optional<Expiry> readSignersExpiry(const SignOff& rule) {
@@ -47,6 +54,7 @@ std::optional<Expiry> readSignersExpiry(const SignOff& rule) {
   if (!signers) return std::nullopt;
   std::map<std::string, std::pair<WallTime, std::optional<WallTime>>> by_principals;  // end, begin
   for (const release::AllowedSigner& one : *signers) {
+    if (!maySignOff(rule, one)) continue;
     const std::pair validity(one.valid_before.value_or(WallTime::max()), one.valid_after);
     // An authority can certify any number of people.
     for (int person = 0; person < (one.authority ? rule.count : 1); ++person) {
@@ -60,7 +68,8 @@ std::optional<Expiry> readSignersExpiry(const SignOff& rule) {
   if (rule.count < 1 || std::ssize(lasting) < rule.count) return std::nullopt;
   const auto [end, begin] = lasting[static_cast<size_t>(rule.count - 1)];
   if (end == WallTime::max()) return std::nullopt;
-  return Expiry{"a signer's key that sign_off cannot do without", end, noticeFor(begin, end),
+  return Expiry{"sign_off", "a signer's key that sign_off cannot do without", end,
+                noticeFor(begin, end),
                 renewalStep("add a newer key to sign_off.allowed_signers", "sync")};
 }
 
@@ -73,7 +82,7 @@ std::vector<Expiry> readExpiries(const Inventory& inventory) {
   };
   add(readServeExpiry(inventory));
   if (inventory.registry_engine == RegistryEngine::kEtcd && !inventory.etcd->cert_file.empty())
-    add(readCertificateExpiry("the etcd client", inventory.etcd->cert_file, "sync"));
+    add(readCertificateExpiry("registry.tls", inventory.etcd->cert_file, "sync"));
   if (inventory.sign_off.required) add(readSignersExpiry(inventory.sign_off));
   return expiries;
 }
@@ -82,7 +91,7 @@ std::vector<Expiry> expiriesOfTokens(const std::vector<ops::ApiToken>& tokens) {
   std::vector<Expiry> expiries;
   for (const ops::ApiToken& token : tokens)
     if (token.limits.expires && token.last_used)
-      expiries.push_back({"the token " + token.name, *token.limits.expires,
+      expiries.push_back({"token:" + token.name, "the token " + token.name, *token.limits.expires,
                           noticeFor(token.created, *token.limits.expires),
                           renewalStep(fmt::format("give the users of {} a new token", token.name),
                                       "token revoke " + token.name),
@@ -101,15 +110,18 @@ bool isUseWorthRecording(const ops::ApiToken& token, WallTime at) {
 }
 
 ClusterProblems expiryProblems(const std::vector<Expiry>& expiries, WallTime now) {
-  ClusterProblem problem{.kind = ProblemKind::kExpiry, .text = ""};
+  ClusterProblems problems;
   for (const Expiry& one : expiries) {
     if (now < one.at - one.notice || now - one.last_used.value_or(now) > one.notice) continue;
-    problem.critical |= one.last_used.value_or(now) >= one.at;
-    problem.text += fmt::format("{}{} {} at {}", problem.text.empty() ? "" : "; ", one.what,
-                                now < one.at ? "expires" : "expired", formatTime(one.at));
-    problem.next.push_back(one.renewal);
+    problems.push_back(
+        {.kind = ProblemKind::kExpiry,
+         .critical = one.last_used.value_or(now) >= one.at,
+         .text = fmt::format("{} {} at {}", one.what, now < one.at ? "expires" : "expired",
+                             formatTime(one.at)),
+         .next = {one.renewal},
+         .item = one.name});
   }
-  return problem.next.empty() ? ClusterProblems() : ClusterProblems{problem};
+  return problems;
 }
 
 Result<void> checkServeCertificate(const Inventory& inventory, WallTime now) {

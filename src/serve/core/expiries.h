@@ -1,4 +1,4 @@
-// The certificates, signers and tokens that the cluster needs, and the problem that they expire.
+// The certificates, signers and tokens that the cluster needs, and the problems of their expiry.
 #pragma once
 
 #include "ops/state/api_tokens.h"
@@ -14,7 +14,7 @@ std::vector<Expiry> expiriesOfTokens(const std::vector<ops::ApiToken>& tokens);
 // Whether a use of the token at that time is worth a write to the registry. Pure.
 bool isUseWorthRecording(const ops::ApiToken& token, WallTime at);
 
-// At most one, which names all that are due. It is critical once one has expired. Pure.
+// One for each that is due, so that each pages. It is critical once that has expired. Pure.
 ClusterProblems expiryProblems(const std::vector<Expiry>& expiries, WallTime now);
 
 // kBadInput if the certificate of `serve.tls` has expired.

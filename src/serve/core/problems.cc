@@ -226,17 +226,24 @@ void addHostProblems(const ClusterSummary& summary, const HostView& host,
   if (!is_expected || problem.loses_member) problems.push_back(std::move(problem));
 }
 
-// A member whose host is not up is part of that host's problem.
+// A member whose host is not up is part of that host's problem. One that its disk keeps from
+// serving is part of that disk's problem, which is then critical.
 void addMemberProblems(const ClusterSnapshot& cluster, ClusterProblems& problems) {
   for (const auto& [member, fault] : cluster.master.unusable_members) {
     const std::optional<HostState> state = cluster.stateOf(member);
     if (state.value_or(HostState::kUp) != HostState::kUp) continue;
-    std::erase_if(problems, [name = member](const ClusterProblem& one) {
-      return one.kind == ProblemKind::kDisk && one.host == name && !one.critical;
+    const std::string text = "cannot serve as a member of the registry: " + fault.why;
+    const auto disk = std::ranges::find_if(problems, [name = member](const ClusterProblem& one) {
+      return one.kind == ProblemKind::kDisk && one.host == name;
     });
+    if (disk != problems.end() && fault.next == ops::forMemberDisk(HostName(member))) {
+      disk->text += "; the host " + text;
+      disk->critical = disk->loses_member = true;
+      disk->next = fault.next;
+      continue;
+    }
     problems.push_back(
-        {ProblemKind::kRegistry, false, "cannot serve as a member of the registry: " + fault.why,
-         member, "", std::nullopt, fault.since,
+        {ProblemKind::kRegistry, false, text, member, "", std::nullopt, fault.since,
          fault.next.empty() ? std::vector{stepOf(Remedy::kSeeRegistry)} : fault.next});
     problems.back().loses_member = true;
   }
@@ -307,7 +314,8 @@ std::string ClusterProblem::kindName() const {
 }
 
 std::string ClusterProblem::id() const {
-  return fmt::format("{}/{}/{}/{}", kindName(), host, service, index ? std::to_string(*index) : "");
+  return fmt::format("{}/{}/{}/{}", kindName(), host, service,
+                     index ? std::to_string(*index) : item);
 }
 
 std::string ClusterProblem::subject() const {

@@ -41,6 +41,7 @@ struct ClusterProblem {
   std::string host_cause{};
 
   std::string event{};  // of the kind kAlert
+  std::string item{};   // of the kind kExpiry: what expires
   bool blames_dependency = false;
   std::string caused_by{};           // the ID of the problem that has taken a dependency down
   bool instance_has_failed = false;  // it waits for its next start, or gets none

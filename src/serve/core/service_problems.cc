@@ -184,10 +184,21 @@ class ServiceProblems {
            summary_.now < started + *manifest->schedule->timeout + std::chrono::minutes(1);
   }
 
+  // Their shims have restarted them in vain. Instances on unreachable hosts do not count.
   bool areAllCrashing() const {
-    return std::ranges::all_of(service_.instances, [&](const InstanceRow& row) {
-      return service_.isTakenOut(row.index) || row.keepsCrashing(summary_.now);
-    });
+    bool has_any = false;
+    for (const InstanceRow& row : service_.instances) {
+      if (service_.isTakenOut(row.index) || row.condition == Condition::kUnknown) continue;
+      if (!row.keepsCrashing(summary_.now) && (row.status == nullptr || !row.status->crash_loop))
+        return false;
+      has_any = true;
+    }
+    return has_any;
+  }
+
+  ops::Remedies adviseOnOutage(std::optional<int> index) const {
+    return areAllCrashing() ? ops::forCommonFailure(facts(), index)
+                            : ops::forFailure(facts(), index);
   }
 
   // If its release serves on other hosts and not on this one, the host may be the cause. A
@@ -202,7 +213,7 @@ class ServiceProblems {
     const Manifest* manifest = facts().manifest;
     const Placed placed{{name_, row.index}, HostName(std::string(row.host))};
     if (std::ranges::none_of(service_.instances, serves_elsewhere))
-      return ops::forFailure(facts(), row.index);
+      return adviseOnOutage(row.index);
     const bool can_move = manifest != nullptr && manifest->place.count && !manifest->stateful &&
                           !manifest->isGuest() && hasOtherHost(summary_, placed);
     ops::Remedies steps = ops::forFailureOnHost(facts(), row.index, placed.host, can_move);
@@ -385,7 +396,7 @@ class ServiceProblems {
         found_.begin(),
         {ProblemKind::kServiceDown, true,
          fmt::format("0 of {} ready", counted(static_cast<size_t>(service_.desired), "instance")),
-         "", name_.str(), std::nullopt, since, ops::forFailure(facts(), std::nullopt)});
+         "", name_.str(), std::nullopt, since, adviseOnOutage(std::nullopt)});
     if (is_planned && summary_.now - since.value_or(summary_.now) < kLongestPlannedOutage)
       found_.front().alert.reset();
   }

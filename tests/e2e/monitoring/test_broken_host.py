@@ -1,5 +1,6 @@
 """What is broken on a host, or about to expire, is a problem in `status`. Data can leave a broken disk."""
 
+import datetime
 import http.server
 import shutil
 import subprocess
@@ -83,12 +84,22 @@ class ExpiryTest(InventoryCase):
         self.c.run("bootstrap")
         self.configure("serve: {listen: '0.0.0.0:8470', tls: {cert: master.pem, key: master.key}}\n")
         self.certificate("-1 year", "+1 year")
-        self.assertNotIn("expiry///", problems(self.c))
+        self.assertNotIn("expiry///serve.tls", problems(self.c))
         self.certificate("-1 year", "+1 day")
-        self.assertEqual(problems(self.c)["expiry///"]["severity"], "warning")
+        self.assertEqual(problems(self.c)["expiry///serve.tls"]["severity"], "warning")
         self.certificate("-1 year", "-1 day")
-        self.assertEqual(problems(self.c)["expiry///"]["severity"], "critical")
+        self.assertEqual(problems(self.c)["expiry///serve.tls"]["severity"], "critical")
         self.assertIn("serve.tls expired", self.c.run("serve", "--install", check=65).stderr)
+
+    def test_the_last_signer_expires(self):
+        self.c.run("bootstrap")
+        key = Path(self.c.directory, "signer")
+        subprocess.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", key], check=True)
+        self.configure("sign_off: {required: true, allowed_signers: signers}\n")
+        for days, severity in (90, None), (10, "warning"), (-10, "critical"):
+            end = datetime.date.today() + datetime.timedelta(days)
+            self.c.write("signers", f'ann valid-before="{end:%Y%m%d}" {key.with_suffix(".pub").read_text()}')
+            self.assertEqual(problems(self.c).get("expiry///sign_off", {}).get("severity"), severity)
 
 
 class AlertTargetTest(InventoryCase):

@@ -3,6 +3,7 @@
 #include "base/append.h"
 #include "model/config/master_service.h"
 #include "ops/advice/remedies.h"
+#include "ops/doctor/remedies_host.h"
 #include "serve/alerts/alert_ledger.h"
 #include "serve/alerts/alert_messages.h"
 #include "serve/alerts/alert_targets.h"
@@ -412,6 +413,36 @@ TEST_CASE_FIXTURE(AlertWorld, "alerts: one dead member of the registry pages onc
   });
   cluster.setHostState("host3", HostState::kDown);
   CHECK(after(90) == Messages{"host-down"});
+}
+
+TEST_CASE_FIXTURE(AlertWorld, "alerts: the broken disk of a member of the registry pages once") {
+  pageForProblems();
+  cluster.model().updateHost(HostName("host3"), [](HostView& host) {
+    host.figures.disks = {{.total = 100, .free = 50, .unwritable = "Read-only file system"}};
+  });
+  CHECK(after(20) == Messages{"problem"});
+  changeMaster([](MasterView& master) {
+    master.unusable_members["host3"] = {"read-only", {}, ops::forMemberDisk(HostName("host3"))};
+  });
+  CHECK(after(90).empty());
+}
+
+TEST_CASE_FIXTURE(AlertWorld, "alerts: a second expiry pages while the first is open") {
+  pageForProblems();
+  std::vector<Expiry> expiries;
+  for (const char* name : {"token:a", "token:b"}) {
+    expiries.push_back({name, name, now + std::chrono::days(1), std::chrono::days(2)});
+    cluster.model().setTokenExpiries(expiries);
+    CHECK(after(20) == Messages{"problem"});
+  }
+}
+
+TEST_CASE_FIXTURE(AlertWorld, "alerts: a colon separates a host from the error of its shim") {
+  cluster.setHostState("host3", HostState::kShimDown);
+  cluster.model().updateHost(HostName("host3"),
+                             [](HostView& host) { host.detail = "its sshd answers"; });
+  REQUIRE(turn() == Messages{"host-down"});
+  CHECK(sent.back().text.starts_with("host3: its sshd answers"));
 }
 
 TEST_CASE_FIXTURE(AlertWorld, "alerts: PagerDuty gets a rise under a new key, and ends the old") {

@@ -3,9 +3,9 @@
 #include <doctest/doctest.h>
 
 #include "model/core/consul_service.h"
+#include "ops/doctor/remedies_host.h"
 #include "serve/api/metrics.h"
 #include "serve/api/token_advice.h"
-#include "serve/core/expiries.h"
 #include "unit/serve/fake_cluster.h"
 
 namespace cctl::serve {
@@ -23,10 +23,17 @@ struct ThreeInstances {
   ServiceHealth health() {
     return summarize(cluster.model().snapshot()).services.at(ServiceName("web")).health;
   }
+  // Their IDs. Each must have a next step and a metric.
   std::string problems() {
+    const ClusterSummary summary = summarize(cluster.model().snapshot());
+    const std::string metrics = metricsText(summary, {}, {});
     std::string ids;
-    for (const ClusterProblem& problem : currentProblems(summarize(cluster.model().snapshot())))
+    for (const ClusterProblem& problem : currentProblems(summary)) {
+      CHECK_FALSE(problem.next.empty());
+      CHECK(metrics.find("clusterctl_problem{kind=\"" + problem.kindName() + '"') !=
+            std::string::npos);
       ids += (problem.critical ? "!" : "") + problem.id() + " ";
+    }
     return ids;
   }
 
@@ -67,11 +74,19 @@ TEST_CASE_FIXTURE(ThreeInstances, "a registration that an agent has refused is a
   CHECK(problems() == "registration/host1/clusterctl-consul/0 ");
 }
 
-TEST_CASE("an expiry is a warning from its notice on, and critical once it has passed") {
-  const std::vector<Expiry> expiries = {{"a key", WallTime(Millis(1'000)), Millis(100)}};
-  CHECK(expiryProblems(expiries, WallTime(Millis(899))).empty());
-  CHECK_FALSE(expiryProblems(expiries, WallTime(Millis(900))).at(0).critical);
-  CHECK(expiryProblems(expiries, WallTime(Millis(1'000))).at(0).critical);
+TEST_CASE_FIXTURE(ThreeInstances, "a shim of an older release is a problem of its host") {
+  cluster.model().updateHost(HostName("host2"),
+                             [](HostView& host) { host.shim_version = "0.1.0"; });
+  CHECK(problems() == "old-shim/host2// ");
+}
+
+TEST_CASE_FIXTURE(ThreeInstances, "each expiry is a problem and a series of its own") {
+  const WallTime soon = SystemClock().wall() + std::chrono::days(1);
+  cluster.model().setTokenExpiries(
+      {{"token:a", "a", soon, std::chrono::days(2)}, {"token:b", "b", soon, std::chrono::days(2)}});
+  CHECK(problems() == "expiry///token:a expiry///token:b ");
+  CHECK(metricsText(summarize(cluster.model().snapshot()), {}, {}).find(",item=\"token:b\"} 1") !=
+        std::string::npos);
 }
 
 TEST_CASE_FIXTURE(ThreeInstances, "no primary, two, and a lapsed standby are problems") {
@@ -328,6 +343,23 @@ TEST_CASE_FIXTURE(ThreeInstances, "if all instances crash, a rollback comes befo
   CHECK(advice_after_crashes_on("host3") == "clusterctl rollback web --change 1a2b");
 }
 
+TEST_CASE_FIXTURE(ThreeInstances, "in an outage with a dead host, a rollback comes first too") {
+  cluster.changeService("web", [](ServiceView& view) {
+    view.desired.good = {{"0.9.0", "earlier"}, {"1.0.0", "deployed"}};
+    view.desired.changes.last = {.id = "1a2b", .order = 1, .spec = "deployed"};
+  });
+  cluster.setHostState("host3", HostState::kDown);
+  for (const char* host : {"host1", "host2"})
+    cluster.model().updateHost(HostName(host), [](HostView& view) {
+      view.instances.front().state = protocol::InstanceState::kBackoff;
+      view.instances.front().crashes = {3, WallTime(Millis(1'000))};
+    });
+  REQUIRE(problems() ==
+          "!host/host3// !service-down//web/ crashing/host1/web/0 crashing/host2/web/1 ");
+  for (const ClusterProblem& one : currentProblems(summarize(cluster.model().snapshot())))
+    if (one.service == "web") CHECK(one.next.at(1).aim == Aim::kUndo);
+}
+
 TEST_CASE_FIXTURE(ThreeInstances, "a lapse alerts after a minute, or once no instance serves") {
   const auto lapse = [&](const char* host, Millis age) {
     cluster.model().updateHost(HostName(host), [&](HostView& view) {
@@ -455,6 +487,21 @@ TEST_CASE_FIXTURE(ThreeInstances, "a member that cannot serve is a problem altho
   CHECK(problems() == "registry/host3// ");
   cluster.setHostState("host3", HostState::kDown);
   CHECK(problems() == "!host/host3// ");
+}
+
+TEST_CASE_FIXTURE(ThreeInstances, "a member that its full disk stops is one critical problem") {
+  cluster.model().updateHost(
+      HostName("host3"), [](HostView& host) { host.figures.disks = {{.total = 100, .free = 0}}; });
+  const auto fault_with = [&](const ops::Remedies& next) {
+    cluster.model().updateMaster([&](MasterView& master) {
+      master.unusable_members["host3"] = {"why", {}, next};
+    });
+    return problems();
+  };
+  CHECK(fault_with(ops::forWipedMember(HostName("host3"), true)) ==
+        "disk/host3// registry/host3// ");
+  CHECK(fault_with(ops::forMemberDisk(HostName("host3"))) == "!disk/host3// ");
+  CHECK(first().loses_member);
 }
 
 TEST_CASE_FIXTURE(ThreeInstances, "a failure counts although the registry has no such instance") {
