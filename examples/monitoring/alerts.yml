@@ -6,7 +6,7 @@ groups:
       # The problems as the leader sees them, or during an election as any master does.
       - record: cluster:clusterctl_problem:max
         expr: >-
-          max by (cluster, kind, severity, service, index, host) (
+          max by (cluster, kind, severity, service, index, host, item) (
             clusterctl_problem unless on (job, instance)
             (clusterctl_master_leads == 0 and on (cluster) clusterctl_master_leads == 1))
       - alert: ClusterctlNoLeader
@@ -77,7 +77,7 @@ groups:
           summary: There is a critical problem of the kind {{ $labels.kind }}. Run 'clusterctl status'.
       - alert: ClusterctlNeedsAttention
         # These warnings have no other metric, and most of them end in an outage.
-        expr: cluster:clusterctl_problem:max{severity="warning", kind=~"expiry|registration|shim|machine"}
+        expr: cluster:clusterctl_problem:max{severity="warning", kind=~"expiry|registration|shim|machine|old-shim"}
         for: 5m
         labels: {severity: warning}
         annotations:

@@ -89,13 +89,16 @@ tests:
     interval: 1m
     input_series:
       - {series: 'clusterctl_master_leads{cluster="prod", instance="a"}', values: 1x10}
-      - {series: 'clusterctl_problem{cluster="prod", instance="a", kind="expiry", severity="warning"}', values: 1x10}
+      - {series: 'clusterctl_problem{cluster="prod", instance="a", kind="expiry", severity="warning", item="serve.tls"}', values: 1x10}
+      - {series: 'clusterctl_problem{cluster="prod", instance="a", kind="expiry", severity="warning", item="sign_off"}', values: 1x10}
       - {series: 'clusterctl_problem{cluster="prod", instance="a", kind="canary", severity="warning"}', values: 1x10}
     alert_rule_test:
       - eval_time: 10m
         alertname: ClusterctlNeedsAttention
         exp_alerts:
-          - exp_labels: {severity: warning, cluster: prod, kind: expiry}
+          - exp_labels: {severity: warning, cluster: prod, kind: expiry, item: serve.tls}
+            exp_annotations: {summary: "There is a problem of the kind expiry. Run 'clusterctl status'."}
+          - exp_labels: {severity: warning, cluster: prod, kind: expiry, item: sign_off}
             exp_annotations: {summary: "There is a problem of the kind expiry. Run 'clusterctl status'."}
   - name: a problem that has a rule of its own fires only that one
     interval: 1m
