@@ -100,7 +100,7 @@ std::string summaryOfExit(int exit) {
     case kExitNoQuorum:
       return "The registry has no quorum";
     case kExitRefused:
-      return "Refused by policy";
+      return "Refused";
     case kExitInterrupted:
       return "Interrupted";
     default:

@@ -124,7 +124,7 @@ const STEPS = {
     await link("stock").click();
     await page.getByRole("heading", { name: "stock" }).waitFor();
     await button("Roll back").click();
-    await appears("The dry run failed.", dialog);
+    await dialog.locator(".plan .callout.bad").waitFor();
     assert.ok(await button("Roll back stock").isDisabled());
     await button("Cancel").click();
   },
@@ -151,7 +151,7 @@ const STEPS = {
 
   async "drain and undrain the host"() {
     await button("Drain").click();
-    await appears("The dry run failed.", dialog); // its instances are pinned
+    await appears("These options let it go ahead:", dialog); // its instances are pinned
     await dialog.getByLabel("Keep running instances that cannot move").check();
     await confirm("Drain host1");
     await button("Undrain").click();

@@ -4,6 +4,7 @@
 #include <array>
 #include <nlohmann/json.hpp>
 
+#include "base/text.h"
 #include "serve/api/action_basis.h"
 #include "serve/api/handlers.h"
 #include "serve/api/repeater.h"
@@ -15,6 +16,11 @@ namespace {
 using ops::kEventKindNames;
 
 constexpr Millis kRecordPollInterval{500};
+
+// A reader puts the subject in front, and the error of a host names that host already.
+std::string textWithoutSubject(const ops::OpEvent& event) {
+  return about(event.subject, event.text).substr(about(event.subject, "").size());
+}
 
 Json runningJson(const std::string& id, const ActionRequest& request, WallTime began) {
   const CommandCall& command = request.command;
@@ -83,7 +89,7 @@ Json progressJson(const ops::OpEvent& event, uint64_t number) {
                 {"at", formatTime(SystemClock().wall())},
                 {"kind", kEventKindNames.at(static_cast<size_t>(event.kind))},
                 {"subject", event.subject},
-                {"text", event.text},
+                {"text", textWithoutSubject(event)},
                 {"details", event.details}};
   if (!event.service.empty()) entry["service"] = event.service;
   return entry;

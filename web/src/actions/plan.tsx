@@ -57,7 +57,7 @@ export function Plan({ action, dryRun, controls }: { action: Action; dryRun: Ope
     <>
       {!succeeded && (
         <Callout tone="bad">
-          <strong>The dry run failed.</strong>
+          <strong>{dryRun.summary ?? "Failed"}.</strong>
           <p>{dryRun.error}</p>
           {waivers.length > 0 && (
             <p><strong>These options let it go ahead:</strong> {waivers.map((one) => one.label).join("; ")}</p>
