@@ -2,6 +2,7 @@
 
 import json
 import os
+import struct
 import sys
 import time
 import unittest
@@ -168,20 +169,25 @@ class OutagePageTest(BrowserTest):
 import os, signal, socket, sys
 if os.path.exists("/etc/broken-" + os.environ["CLUSTERCTL_VERSION"]):
     sys.exit("broken")
-if os.path.exists("/etc/hang-" + os.environ["CLUSTERCTL_VERSION"]):
+if os.environ["CLUSTERCTL_VERSION"] == "hangs":
     signal.pause()
 print("up on", socket.gethostname(), flush=True)
 notify = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
 notify.sendto(b"READY=1", os.environ["NOTIFY_SOCKET"].replace("@", "\\0", 1))
 signal.pause()
 """
+    # With "deploy", "roll back" and "drain host2", these are all actions of the page.
+    CHANGES = ("restart", "stop and start", "restart, stop and start an instance", "migrate", "scale and reset",
+               "interrupt and roll back", "pause failover, silence that, and undo both")
+    AFTER_DRAIN = "drain an instance", "undrain the instance", "undrain host2", "move instances back to host2"
 
     def setUp(self):
         c = self.c
-        c.append("cluster.yaml", "registry: {hosts: [host1]}\ngroups: {pool: [host1, host2, host3]}\n")
+        c.append("cluster.yaml", "registry: {hosts: [host1]}\ngroups: {pool: [host1, host2, host3]}\n"
+                                 "alerts: [{on: [problem], exec: [/bin/true]}]\n")
         c.manifest("api", INCIDENT_MANIFEST.format(service="api", keys="place: {group: pool, count: 3}\n"
                                                                        "ports: {main: auto}"))
-        for version in "123":
+        for version in "1", "2", "3", "hangs":
             c.release("api", version, {"bin/program": f"{self.PROGRAM}# {version}\n"})
         c.run("deploy", "api", "1")
         self.deploy_token = c.run("token", "add", "pipeline", "--role", "deploy", "--service", "api").stdout.strip()
@@ -199,19 +205,34 @@ signal.pause()
         self.c.bed.kill(3)
         wait_for(lambda: self.master.get("hosts/host3")["state"] == "down", what="the loss of host3")
 
+    def break_version(self, version):
+        """Ends the instances of api, and lets this version of it fail at every start."""
+        for host in 1, 2, 3:
+            self.c.bed.exec(host, f"rm -f /etc/broken-*; touch /etc/broken-{version}")
+        self.c.run("signal", "KILL", "api")
+        wait_for(lambda: self.master.get("services/api")["serving"] == 0, what="the outage")
+
 
 class HealthyPageTest(OutagePageTest):
     def test_every_action_agrees_with_status(self):
-        self.follow("deploy", "roll back", "restart", "stop", "start", "drain an instance", "drain host3",
-                    "undrain host3, and move instances back", "scale", "migrate",
-                    "refuse a confirmation after a colleague's deploy")
+        self.follow("deploy", "roll back", "refuse a second rollback", "drain host2", *self.AFTER_DRAIN,
+                    *self.CHANGES, "refuse a confirmation after a colleague's deploy")
 
 
 class HostDownPageTest(OutagePageTest):
     def test_every_action_agrees_with_status(self):
         self.lose_host3()
-        self.follow("say that a log lacks a host", "deploy", "roll back", "restart", "stop", "start",
-                    "drain an instance", "scale", "migrate", "drain host3")
+        self.follow("say that a log lacks a host", "deploy", "roll back", "undo nothing with a second rollback",
+                    "drain host2", *self.AFTER_DRAIN, *self.CHANGES, "drain host3", "undrain host3")
+
+
+class AllCrashPageTest(OutagePageTest):
+    def test_every_action_agrees_with_status(self):
+        self.break_version("1")
+        self.follow("drain host2", *self.CHANGES, "deploy", nothingServes=True)
+        self.c.run("drain", "host2", "--yes")
+        self.break_version("2")
+        self.follow(*self.AFTER_DRAIN, "roll back", "refuse a second rollback", nothingServes=True)
 
 
 class InstalledLeaderPageTest(OutagePageTest):
@@ -222,10 +243,8 @@ class InstalledLeaderPageTest(OutagePageTest):
         c.edit("api", "observe: 0s", "observe: 0s, canary: 1")
         c.run("apply", "--yes")
         c.run("serve", "--install")
-        for version in "23":
+        for version in "2", "hangs":
             c.run("release", "push", "api", version)
-        for host in 1, 2, 3:
-            c.bed.exec(host, "touch", "/etc/hang-3")
         self.master.url = f"http://{c.bed.addr(1)}:8470"
         [leader] = c.instances("clusterctl-master").values()
         self.follow("stop at a canary, and finish", "interrupt a deploy that hangs",
@@ -246,30 +265,53 @@ class RoutePageTest(OutagePageTest):
         c.release("api", "4", {"bin/echo": ECHO})
         c.run("apply", "--yes", "--set", "api=4")
         with load([c.bed.addr(1)], site):
-            self.follow("restart", "drain an instance", "scale", "migrate", "drain host3")
-
-
-class AllCrashPageTest(OutagePageTest):
-    def test_every_action_agrees_with_status_while_nothing_serves(self):
-        for host in 1, 2, 3:
-            self.c.bed.exec(host, "touch", "/etc/broken-1")
-        self.c.run("signal", "KILL", "api/0", "api/1", "api/2")
-        wait_for(lambda: self.master.get("services/api")["serving"] == 0, what="the outage")
-        self.follow("try the actions that cannot end an outage", "deploy")
+            self.follow("restart", "drain an instance", "undrain the instance", "scale and reset", "migrate",
+                        "drain host3")
 
 
 class NothingServesPageTest(OutagePageTest):
     def test_a_rollback_ends_the_outage_although_a_host_is_down(self):
         self.c.run("deploy", "api", "2")
-        for host in 1, 2:
-            self.c.bed.exec(host, "touch", "/etc/broken-2")
-        self.c.run("signal", "KILL", "api/0", "api/1", "api/2")
+        self.break_version("2")
         self.lose_host3()
-        wait_for(lambda: self.master.get("services/api")["serving"] == 0, what="the outage")
+        wait_for(lambda: self.master.get("timeline", q="service-down")["entries"], what="the outage's row")
         with self.master.stream("logs?service=api&follow=true&lines=10") as log:
-            self.follow("roll back")
+            self.follow("advise the rollback before a restart", "roll back", "find the outage in the timeline")
             self.c.bed.boot(3)
             log.until("line", lambda line: line["text"] == "up on host3")
+
+
+def crc32c(data):
+    crc = 0xFFFFFFFF
+    for byte in data:
+        crc ^= byte
+        for _ in range(8):
+            crc = crc >> 1 ^ (0x82F63B78 if crc & 1 else 0)
+    return crc ^ 0xFFFFFFFF
+
+
+@needs_node
+class ChartPageTest(BrowserTest):
+    HOSTS = 1
+
+    def store_points(self, steps):
+        """Writes the host's five-minute means as shim/records/series_store.cc does."""
+        path = Path(self.c.live_path(1, "shim/series/host@@@1"))
+        path.parent.mkdir(exist_ok=True)
+        with open(os.open(path, os.O_WRONLY | os.O_CREAT, 0o644), "wb") as ring:
+            for step in steps:
+                point = struct.pack("=I5f", step, 0.5, 2 ** 30, 2 ** 30, 0, 0)
+                ring.seek(step % (7 * 288 + 1) * 28)
+                ring.write(point + struct.pack("=I", crc32c(point)))
+
+    def test_charts_cross_midnight_and_a_change_of_the_clocks(self):
+        self.c.run("bootstrap")
+        now = int(time.time()) // 300
+        self.store_points(range(now - 300, now + 1))
+        master = self.enterContext(Master(self.c))
+        wait_for(lambda: master.get("hosts/host1")["state"] == "up", what="the host's session")
+        done = run_script("charts.js", {"url": master.url, "token": master.token("read"), "newest": now * 300})
+        self.assertEqual(done.returncode, 0, f"{done.stdout}\n--- master\n{master.log()}")
 
 
 @needs_node
