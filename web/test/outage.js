@@ -185,7 +185,8 @@ const STEPS = {
 
   async "move instances back to host2"() {
     const prepare = () => appears(/Move api\/\d from host\d to host2|let it go ahead/, dialog);
-    assert.equal(usesHost(await act("hosts/host2", "Move back", { prepare, needsReady: true }), "host2"), !nothingServes);
+    const after = await act("hosts/host2", "Move back", { prepare, needsReady: true });
+    assert.equal(usesHost(after, "host2"), !nothingServes);
   },
 
   async "pause failover, silence that, and undo both"() {
@@ -193,7 +194,7 @@ const STEPS = {
     assert.ok(await isPaused());
     await act("", "Silence problem alerts");
     assert.equal((await ask("alerts")).silences.length, 1);
-    await act("", "End the silence for problem alerts");
+    await act("", "Unsilence problem alerts");
     assert.deepEqual((await ask("alerts")).silences, []);
     await act("", "Resume failover");
     assert.ok(!(await isPaused()));

@@ -110,7 +110,7 @@ const STORIES = {
     await checkAccessibility();
     await checkFitsPhone();
     await screenshot("silenced");
-    await button("Unsilence host-down alerts on host3").click();
+    await button("Unsilence host-down alerts on host3", card("Silences")).click();
     await confirm("Unsilence alerts");
     await card("Silences").waitFor({ state: "detached" });
   },

@@ -32,7 +32,7 @@ function SilenceButton({ problem }: { problem: Problem }) {
     return (
       <>
         <span class="tag">Silenced, <Remaining until={active.until} /></span>
-        <ActionButton action={unsilence(active)} look="small" name={`End the silence for ${matchersText(active)}`} />
+        <ActionButton action={unsilence(active)} look="small" name={`Unsilence ${matchersText(active)}`} />
       </>
     );
   }
