@@ -29,6 +29,18 @@ World withGrowingBatches() {
   return world;
 }
 
+// Each member of `mesh` lists its peers in a file that it can reload.
+World withPeers() {
+  World world;
+  world.putFile("templates/mesh.mustache", "{{#peers}}{{address}}\n{{/peers}}");
+  for (const char* place : {kFirstTwo, kAnyTwo}) {
+    world.putService("mesh", place,
+                     "config: [{template: mesh.mustache, path: peers}]\nreload: {signal: HUP}\n");
+    mustRun(world, deploy("mesh", "1"));
+  }
+  return world;
+}
+
 World after(World world, const Command& command) {
   mustRun(world, command);
   return world;
@@ -131,6 +143,7 @@ std::vector<Scenario> scenarios() {
     return restoreData("shop-web/0", host, [](auto&) {});
   };
   const World movable = withMovable();
+  const World mesh = withPeers();
   const World scaled = after(movable, scale("mov", 3));
   World listed = withDependent("restart");
   const Goal listed_at_1 = {{"svc", {"host1 1", "host2 1"}}, {"front", {"host2 1", "host3 1"}}};
@@ -180,6 +193,8 @@ std::vector<Scenario> scenarios() {
       {"start", after(base, stop("svc")), start("svc"), at_1},
       {"retire", base, retire("svc"), gone},
       {"migrate", movable, migrate("mov/1", "host3"), {{"mov", {"host1 1", "host3 1"}}}},
+      {"peers-migrate", mesh, migrate("mesh/1", "host3"), {{"mesh", {"host1 1", "host3 1"}}}},
+      {"peers-scale-up", mesh, scale("mesh", 3), {{"mesh", {"host1 1", "host2 1", "host3 1"}}}},
       {"drain", movable, drain_victim, {{"svc", {"host1 1"}}, {"mov", {"host1 1", "host3 1"}}}},
       {"undrain", after(base, drain_victim), undrain("host2"), at_1},
       {"scale-up", movable, scale("mov", 3), {{"mov", {"host1 1", "host2 1", "host3 1"}}}},
