@@ -444,7 +444,7 @@ Json errorJson(const Error& error) {
 }
 
 int reportResult(Context& context, const Result<int>& code) {
-  if (code) return *code;
+  if (code) return context.exitCodeFor(*code);
   Error error = code.error();
   // Members that were not waited for any more are not missing.
   if (error.code == Code::kNoQuorum && context.cancel().cancelled())

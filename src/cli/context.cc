@@ -13,6 +13,7 @@
 
 #include "base/file.h"
 #include "base/typed_time.h"
+#include "cli/exit_codes.h"
 #include "cli/terminal/live.h"
 #include "cli/terminal/output.h"
 #include "model/parse/disk_files.h"
@@ -284,6 +285,11 @@ Result<ops::Operation*> Context::operation() {
   return operation_.get();
 }
 
+int Context::exitCodeFor(int code) const {
+  const bool is_unclean = operation_ && !operation_->unclean_stops->all().empty();
+  return code == kExitOk && is_unclean ? kExitFailed : code;
+}
+
 Result<ops::Operation*> Context::operationOnInventory() {
   CCTL_TRY(ops::Operation * made, operation());
   made->confirm_sign_off = [this](const std::string& question) {
@@ -321,7 +327,13 @@ void Context::print(const std::string& result) {
 }
 
 void Context::printJson(const Json& plain) {
-  const Json result = advice_in_ == AdviceIn::kAnything ? advice_.inJson(plain) : plain;
+  Json result = advice_in_ == AdviceIn::kAnything ? advice_.inJson(plain) : plain;
+  if (exitCodeFor(kExitOk) != kExitOk && result.contains("exit")) {
+    if (result["exit"] == kExitOk) result["exit"] = kExitFailed;
+    for (const auto& [where, problem] : operation_->unclean_stops->all())
+      result["unclean_stops"].push_back(
+          {{"instance", where.instance.text()}, {"host", where.host.str()}, {"problem", problem}});
+  }
   if (collect_) return collect_(result);
   if (globals_.output == OutputFormat::kJsonLines) return printJsonLine(result);
   print(dumpJsonPretty(result) + "\n");

@@ -107,6 +107,8 @@ class Context {
   [[nodiscard]] Result<ops::Operation*> operation();
   // The same for a command that may weaken the masters' `sign_off`, once that is confirmed.
   [[nodiscard]] Result<ops::Operation*> operationOnInventory();
+  // 2 in place of 0 if a stop of this command was not clean (ops/core/unclean_stops.h).
+  int exitCodeFor(int code) const;
 
   // Asks for the passphrase of a key; empty without a terminal.
   ssh::PassphrasePrompt passphrasePrompt();

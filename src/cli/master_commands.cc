@@ -130,7 +130,8 @@ Result<int> MasterCommands::run(const serve::CommandCall& call, const std::strin
     context.printTo([&](const std::string& text) {
       on_object(call.terminal ? text : text.substr(0, text.find('\n')));
     });
-    return parsed.run(context);
+    CCTL_TRY(const int code, parsed.run(context));
+    return context.exitCodeFor(code);
   } catch (const std::exception& error) {
     // A defect in one command must not end the master.
     return fail(Code::kError, "internal error: {}; please report it", error.what());

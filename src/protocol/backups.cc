@@ -12,6 +12,7 @@ CCTL_DESCRIBE(BackupReply) {
   v.maybe("made", m.made), v.maybe("created", m.created), v.maybe("warning", m.warning);
   v.maybe("on_same_disk", m.on_same_disk), v.maybe("stays_down", m.stays_down);
   v.maybe("notes", m.notes), v.maybe("unsaved", m.unsaved), v.maybe("gap", m.gap);
+  v.maybe("is_unclean", m.is_unclean);
 }
 CCTL_DESCRIBE(BackupProgress) { v.maybe("stage", m.stage), v.maybe("bytes", m.bytes); }
 CCTL_DESCRIBE(SnapshotsRequest) { v("repository", m.repository), v.maybe("id", m.id); }

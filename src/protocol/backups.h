@@ -25,6 +25,7 @@ struct BackupReply {
   std::vector<std::string> notes{};    // warnings that are no problem
   std::vector<std::string> unsaved{};  // a few of the entries for which a dump stands
   std::string gap{};                   // what the snapshot lacks; a problem of its own
+  bool is_unclean = false;             // `pre_stop` has failed
 };
 struct BackupProgress {
   std::string stage{};

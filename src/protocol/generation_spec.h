@@ -210,6 +210,7 @@ struct ReconfigureRequest {
   bool tries_checks = false;
   bool operator==(const ReconfigureRequest&) const = default;
 };
+constexpr int kTrialAttempts = 3;  // of each check, with `tries_checks`
 struct ReconfigureReply {
   std::string postponed{};  // a default that the process fails, and that waits for its next start
 };

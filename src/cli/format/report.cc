@@ -84,11 +84,8 @@ std::string leftAloneText(const std::vector<ops::InstanceFailure>& failures,
     if (failure.unreachable) lost.insert(failure.host);
   const auto renewed =
       static_cast<size_t>(std::ranges::count(failures, true, &ops::InstanceFailure::is_renewed));
-  const auto unclean =
-      static_cast<size_t>(std::ranges::count(failures, true, &ops::InstanceFailure::is_of_stop));
   const size_t failed = failures.size() - lost.size() - renewed;
-  std::string text = unclean > 0 ? fmt::format(", {} did not stop cleanly", unclean) : "";
-  if (renewed > unclean) text += fmt::format(", {} failed after the change", renewed - unclean);
+  std::string text = renewed > 0 ? fmt::format(", {} failed after the change", renewed) : "";
   if (failed > 0) text += fmt::format(", {} could not be changed", failed);
   if (!lost.empty())
     text += fmt::format(", {} unreachable on {}", lost.size(),

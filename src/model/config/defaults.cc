@@ -117,13 +117,17 @@ void applyDefaultReactions(Manifest& manifest, const std::map<std::string, Templ
       manifest.isJob() || isBuiltIn(manifest.service))
     return;
   const std::vector<TemplateText> files = configTexts(manifest, templates, ConfigFiles::kReloaded);
-  std::vector<TemplateText> of_process =
+  const std::vector<TemplateText> not_reloaded =
       configTexts(manifest, templates, ConfigFiles::kReadAtStart);
-  appendTo(of_process, manifest.run);
+  std::vector<TemplateText> of_process = manifest.run;
   for (const auto& [name, value] : manifest.env) of_process.push_back(value);
 
   for (const ServiceName& needed : manifest.depends_on) {
     if (manifest.on_change.contains(needed)) continue;
+    if (mayListInstances(not_reloaded, needed)) {
+      manifest.default_on_change[needed] = OnChange::kRestart;
+      continue;
+    }
     const bool needs_new_process = mayListInstances(of_process, needed);
     if (!needs_new_process && !mayListInstances(files, needed)) continue;
     OnChange& action = manifest.default_on_change[needed];

@@ -117,7 +117,10 @@ Result<protocol::BackupReply> backUpOnHost(Operation& operation, const Placed& w
         where.instance.text(),
         fmt::format("only the dump is saved, and a restore replaces these files with it: {}",
                     fmt::join(reply.unsaved, ", ")));
-  if (!reply.warning.empty()) operation.events.warning(where.instance.text(), reply.warning);
+  if (reply.is_unclean)
+    operation.noteUncleanStop(where, reply.warning);
+  else if (!reply.warning.empty())
+    operation.events.warning(where.instance.text(), reply.warning);
   if (!reply.gap.empty()) operation.events.warning(where.instance.text(), reply.gap);
   if (reply.on_same_disk)
     operation.events.warning(where.instance.text(),

@@ -110,19 +110,37 @@ Result<void> addContext(Operation& operation, const WantedService& wanted, const
   return {};
 }
 
+// A value that the hosts have stored stays in use, because another checkout may have its source.
+void warnOfSpares(Operation& operation, const Intent& intent, const HostErrors& spares) {
+  const Inventory& inventory = *intent.setting.inventory;
+  SecretValues known = intent.setting.context->secrets;
+  known.merge(currentStoredValues(operation, intent.service(),
+                                  neededSecrets(inventory, intent.manifest(), DeployHooks::kSkip))
+                  .value_or(SecretValues()));
+  const HostErrors barred = hostsWithoutSecrets(operation, inventory, intent.manifest(), known);
+  for (const auto& [host, why] : spares)
+    operation.warnOnce(intent.service().str(),
+                       fmt::format("{} {}: {}", host,
+                                   barred.contains(host)
+                                       ? "cannot take an instance"
+                                       : "keeps its stored value, and can still take an instance",
+                                   why.message));
+}
+
 // The instances on a host that lacks its value of a secret stay as they are.
 Result<void> leaveOutHostsWithoutSecrets(Operation& operation, const Desired& desired,
                                          Intent& intent) {
   const std::vector<HostName> used = hostsOf(intent.reachable());
   HostErrors unfit;
+  HostErrors spares;
   for (const auto& [host, why] :
        hostsWithoutSecrets(operation, *intent.setting.inventory, intent.manifest(),
                            intent.setting.context->secrets))
     if (std::ranges::count(used, host) > 0)
       unfit.emplace(host, Error{Code::kNotFound, fmt::format("{}: {}", host, why.message)});
     else if (!intent.isMove())
-      operation.warnOnce(intent.service().str(),
-                         fmt::format("{} cannot take an instance: {}", host, why.message));
+      spares.emplace(host, why);
+  if (!spares.empty()) warnOfSpares(operation, intent, spares);
   if (unfit.empty()) return {};
   const Error refusal{Code::kBadInput, fmt::format("{} was not changed: {}", intent.service(),
                                                    unfit.begin()->second.message)};

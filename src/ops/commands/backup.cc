@@ -20,6 +20,7 @@
 #include "ops/plan/targets.h"
 #include "ops/rendering/deployed.h"
 #include "ops/rendering/render_context.h"
+#include "ops/serving/availability.h"
 #include "ops/serving_checks/replica_set.h"
 #include "ops/state/open_change.h"
 
@@ -191,6 +192,7 @@ struct BackupTargets {
   Placement instances;
   bool stops = false;
   bool is_replica_set = false;
+  RunSetting setting{};
 };
 
 Result<BackupTargets> findBackupTargets(Operation& operation, const Target& target) {
@@ -198,7 +200,7 @@ Result<BackupTargets> findBackupTargets(Operation& operation, const Target& targ
   CCTL_TRY(const Desired desired, readDesired(operation.registers, target.service));
   CCTL_TRY(const RunSetting setting, settingWithBackup(operation, target, desired));
   BackupTargets found{
-      {}, setting.manifest->backup->stopsInstance(), setting.manifest->isReplicaSet()};
+      {}, setting.manifest->backup->stopsInstance(), setting.manifest->isReplicaSet(), setting};
   if (found.is_replica_set) {
     CCTL_TRY(const ReplicaSetMember primary, awaitPrimary(operation, target.service));
     found.instances = {primary.where};
@@ -211,6 +213,14 @@ Result<BackupTargets> findBackupTargets(Operation& operation, const Target& targ
     found.instances.push_back(where);
   }
   return found;
+}
+
+Result<void> checkMayStop(Operation& operation, const BackupTargets& targets, const Placed& where) {
+  const Manifest& manifest = *targets.setting.manifest;
+  if (!targets.stops || leastServing(manifest, false) == 0) return {};
+  CCTL_TRY(const Snapshot snapshot, observeService(operation, where.instance.service));
+  return checkMaySpare(snapshot, manifest, dipOf({where.instance}, findServing(snapshot)), false,
+                       operation.allows_degraded);
 }
 
 // The backup saves lost data again, which can make earlier snapshots whole before any is removed.
@@ -235,7 +245,9 @@ Result<std::vector<BackedUp>> backUp(Operation& operation, const BackUpRequest& 
   std::vector<BackedUp> all;
   for (const Placed& where : targets.instances) {
     BackedUp& one = all.emplace_back(BackedUp{where, targets.stops});
-    if (request.dry_run) continue;
+    const Result<void> may_stop = checkMayStop(operation, targets, where);
+    if (!may_stop) one.reply = fail(may_stop.error());
+    if (request.dry_run || !may_stop) continue;
     if (targets.is_replica_set) shareLineage(operation, request.target.service);
     one.reply = backUpOnHost(operation, where,
                              {operation.ref(where.instance), operation.caller(0), request.force});

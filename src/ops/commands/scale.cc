@@ -196,7 +196,6 @@ Result<void> removeSurplus(Operation& operation, Lease& lease, const Resizing& r
   const Intent& intent = planned.intent;
   const PlanOutcome withdrawn = executeOrUndo({operation, lease, intent}, planned.plan);
   if (withdrawn.error) return fail(*withdrawn.error);
-  appendTo(outcome.failures, withdrawn.results.late_failures);
   if (const auto recorded =
           recordEdit(operation, resizing.service(), recordScale(resizing.scale, intent.instances));
       !recorded)

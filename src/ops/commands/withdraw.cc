@@ -37,8 +37,6 @@ Result<void> withdrawAndDrain(Operation& operation, const Change& change,
     if (one.run.manifest().hooks.pre_stop && one.leaving.size() < published.endpoints.size())
       withdrawal.pre_stops = findPreStops(observeService(operation, service).value_or(Snapshot()));
     one.progress = execute(one.run, withdrawal);
-    for (const InstanceFailure& hook : one.progress.results.late_failures)
-      operation.events.warning(hook.id.text(), hook.problem);
     if (one.progress.error) return fail(*one.progress.error);
   }
   std::vector<std::optional<Error>> errors(all.size());

@@ -35,6 +35,10 @@ struct Operation : OperationShared, OperationNotes {
   void warnOnce(const std::string& subject, const std::string& text) const {
     if (reported->isNew(subject + text)) events.warning(subject, text);
   }
+  void noteUncleanStop(const Placed& where, const std::string& problem) const {
+    events.warning(where.instance.text(), problem);
+    unclean_stops->add({where, problem});
+  }
   void reached(std::string_view step) const {
     if (on_step) on_step(step);
   }

@@ -160,7 +160,7 @@ protocol::ReconfigureRequest Effects::rewriting(const Placed& where,
 
 Result<void> Effects::reconfigure(const Placed& where, const protocol::GenerationSpec& files,
                                   int signal, bool tries_checks) const {
-  constexpr int kTrialAttempts = 3;
+  using protocol::kTrialAttempts;
   protocol::ReconfigureRequest request = rewriting(where, files);
   request.signal = signal;
   request.tries_checks = tries_checks;

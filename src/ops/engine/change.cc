@@ -1,5 +1,7 @@
 #include "ops/engine/change.h"
 
+#include <span>
+
 #include "base/digest.h"
 #include "ops/core/new_record.h"
 #include "ops/effects/effects.h"
@@ -107,7 +109,13 @@ void Change::finish(const ServiceName& service, const ChangeEnd& end) {
   Lease& lease = *leases_.at(service);
   const uint64_t number =
       snapshot_ ? nextHistoryNumber(snapshot_->operation().registers, service).value_or(0) : 0;
-  if (lease.regain()) addToHistory(operation_, service, lease.holder(), end, number);
+  ChangeEnd whole = end;
+  const std::vector<UncleanStop> unclean = operation_.unclean_stops->all();
+  for (const UncleanStop& one : std::span(unclean).subspan(earlier_stops_))
+    if (whole.ending == Ending::kDone && one.where.instance.service == service)
+      whole = {Ending::kPartial,
+               fmt::format("{} on {}: {}", one.where.instance, one.where.host, one.problem)};
+  if (lease.regain()) addToHistory(operation_, service, lease.holder(), whole, number);
 }
 
 void Change::finish(const ChangeEnd& end) {

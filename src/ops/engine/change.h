@@ -90,13 +90,15 @@ class Change {
   void leaveUnrecorded(const ServiceName& service) { open_.erase(service); }
 
  private:
-  explicit Change(Operation& operation) : operation_(operation) {}
+  explicit Change(Operation& operation)
+      : operation_(operation), earlier_stops_(operation.unclean_stops->all().size()) {}
   [[nodiscard]] Result<void> lock(const ChangeRequest& request, const ServiceName& service,
                                   const std::string& id);
   [[nodiscard]] Result<void> awaitNotice(const ChangeRequest& request);
   [[nodiscard]] Result<void> takeOver(const ServiceName& service, Lease& lease);
 
   Operation& operation_;
+  size_t earlier_stops_;  // unclean ones, of the operation's earlier changes
   std::map<ServiceName, std::unique_ptr<Lease>> leases_;
   std::set<ServiceName> open_;  // not in the history yet
   std::atomic<bool> is_impatient_ = false;

@@ -120,7 +120,7 @@ Result<void> handOverBefore(const Execution& run, const Step& planned, Progress&
   });
   if (leaving.empty()) return {};
   run.operation.reached("pre_stop");
-  advance(progress, runPreStops(run, leaving));
+  runPreStops(run, leaving);
   return checkNotInterrupted(run, progress);
 }
 

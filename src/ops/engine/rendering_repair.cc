@@ -25,8 +25,6 @@ Result<void> runBatch(const Execution& run, const Snapshot& snapshot, OnChange a
   Progress progress = execute(run, plan);
   if (progress.error) executeUndo(run, planUndo(progress, 0), progress);
   const Results& results = progress.results;
-  for (const InstanceFailure& one : results.late_failures)
-    run.operation.events.warning(one.id.text(), one.problem);
   for (const InstanceId& id : results.signalled) followed.behind.erase(id);
   followed.down.insert(results.down.begin(), results.down.end());
   for (const InstanceFailure& one : results.failures)

@@ -67,7 +67,7 @@ StepResult perform(const Execution& run, const ForgetStep& step, const Progress&
 StepResult perform(const Execution& run, const DiscardStep& step, const Progress& progress);
 StepResult perform(const Execution& run, const CopyDataStep& step, const Progress& progress);
 // A hook that fails stops nothing.
-StepResult runPreStops(const Execution& run, const std::vector<OldGeneration>& leaving);
+void runPreStops(const Execution& run, const std::vector<OldGeneration>& leaving);
 
 // With a lock, an interrupt must not end a wait for an instance, which would stay withdrawn.
 inline const CancelToken* cancelWithoutLock(const Execution& run) {
@@ -96,6 +96,6 @@ inline std::optional<Error> joinErrors(const std::vector<Result<void>>& results)
                                         const Progress& progress);
 
 // For an instance that was killed while it may have saved its data. The change goes on.
-InstanceFailure cutSaveOf(const Placed& where);
+void noteCutSave(const Execution& run, const Placed& where);
 
 }  // namespace cctl::ops

@@ -304,7 +304,7 @@ StepResult perform(const Execution& run, const RestartStep& step, const Progress
   for (size_t i = 0; i < attempts.size(); ++i) {
     const OldGeneration& old = step.items[i];
     if (busy.contains(old.id)) reportEndedRun(run, old.place(), result.results);
-    if (attempts[i].cut_save) result.results.late_failures.push_back(cutSaveOf(old.place()));
+    if (attempts[i].cut_save) noteCutSave(run, old.place());
     std::optional<InstanceFailure>& failure = attempts[i].failure;
     if (failure && run.lease != nullptr && !run.manifest().isReplicaSet() &&
         !readyFor(run.operation.fleet, old.place()) &&

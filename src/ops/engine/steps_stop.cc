@@ -47,30 +47,23 @@ void warnOfKill(const Execution& run, const OldGeneration& old) {
 
 }  // namespace
 
-InstanceFailure cutSaveOf(const Placed& where) {
-  return {.id = where.instance,
-          .host = where.host,
-          .problem =
-              "it was killed 5 minutes after its stop signal, so it may not have saved its "
-              "data; make it exit on `stop.signal`, or set `stop.grace`",
-          .is_renewed = true,
-          .is_of_stop = true};
+void noteCutSave(const Execution& run, const Placed& where) {
+  run.operation.noteUncleanStop(
+      where,
+      "it was killed 5 minutes after its stop signal, so it may not have saved its data; make it "
+      "exit on `stop.signal`, or set `stop.grace`");
 }
 
 // A lost host fails the steps that follow.
-StepResult runPreStops(const Execution& run, const std::vector<OldGeneration>& leaving) {
+void runPreStops(const Execution& run, const std::vector<OldGeneration>& leaving) {
   const auto ran = doForEach(run.operation.fleet, leaving, [&](const OldGeneration& old) {
     run.operation.events.step(old.id.text(), fmt::format("running pre_stop on {}", old.host));
     return run.effects.preStop(old.place(), old.generation);
   });
-  StepResult result;
-  for (size_t i = 0; i < ran.size(); ++i) {
-    if (ran[i] || ran[i].error().code != Code::kFailed) continue;
-    InstanceFailure& failure = result.results.late_failures.emplace_back(
-        failureOf(leaving[i].id, leaving[i].host, ran[i].error()));
-    failure.is_renewed = failure.is_of_stop = true;
-  }
-  return result;
+  for (size_t i = 0; i < ran.size(); ++i)
+    if (!ran[i] && ran[i].error().code == Code::kFailed)
+      run.operation.noteUncleanStop(leaving[i].place(),
+                                    withoutHost(leaving[i].host, ran[i].error().message));
 }
 
 StepResult perform(const Execution& run, const MarkStep& step, const Progress& /*progress*/) {
@@ -109,8 +102,7 @@ StepResult perform(const Execution& run, const StopStep& step, const Progress& p
     const OldGeneration& old = step.items[i];
     if (replies[i] && replies[i]->ended_run) reportEndedRun(run, old.place(), result.results);
     if (replies[i]) result.results.stopped.insert(old.id);
-    if (replies[i] && replies[i]->cut_save)
-      result.results.late_failures.push_back(cutSaveOf(old.place()));
+    if (replies[i] && replies[i]->cut_save) noteCutSave(run, old.place());
     if (replies[i]) continue;
     InstanceFailure failure = failureOf(old.id, old.host, replies[i].error());
     if (!failure.unreachable && !run.policy.isRecovery()) {
@@ -141,7 +133,7 @@ StepResult perform(const Execution& run, const HoldStep& step, const Progress& /
                        reply.killed ? ", killed after " + humanDuration(timer.elapsed()) : "");
   });
   for (const Placed& one : ended_runs) reportEndedRun(run, one, result.results);
-  for (const Placed& one : cut_saves) result.results.late_failures.push_back(cutSaveOf(one));
+  for (const Placed& one : cut_saves) noteCutSave(run, one);
   return result;
 }
 
@@ -194,7 +186,7 @@ StepResult perform(const Execution& run, const ForgetStep& step, const Progress&
     const OldGeneration& old = step.items[i];
     if (removed[i]) {
       if (removed[i]->ended_run) reportEndedRun(run, old.place(), result.results);
-      if (removed[i]->cut_save) result.results.late_failures.push_back(cutSaveOf(old.place()));
+      if (removed[i]->cut_save) noteCutSave(run, old.place());
       result.results.removed.push_back({old.id, old.host});
       run.operation.events.step(old.id.text(), fmt::format("removed from {}{}", old.host,
                                                            removed[i]->killed ? ", killed" : ""));

@@ -21,12 +21,6 @@ bool answersHost(Operation& operation, const HostName& asking, const Endpoint& e
   return reply && !reply->answering.empty();
 }
 
-bool hasDataAt(const Placed& where, const Snapshot& snapshot) {
-  return std::ranges::any_of(snapshot.generations(), [&](const ObservedInstance& one) {
-    return one.id == where.instance && one.host == where.host && one.has_data;
-  });
-}
-
 }  // namespace
 
 std::string findSplitFiles(FileSurvey& survey, const Planned& planned) {
@@ -62,7 +56,7 @@ std::map<InstanceId, std::string> findLeavingFiles(FileSurvey& survey, const Pla
     std::string files;
     if (keepsFiles(manifest))
       files = survey.nameFiles({from}, lastingPathsOf(manifest));
-    else if (mayHideState(manifest) && hasDataAt(from, planned.snapshot))
+    else if (mayHideState(manifest) && hasDataAt(from, planned.snapshot.generations()))
       files = survey.nameFilesBeside(from, manifest.shared);
     if (!files.empty()) leaving[move.id] = std::move(files);
   }

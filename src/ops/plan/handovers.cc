@@ -16,12 +16,6 @@ bool namesLastingStorage(const Manifest& manifest) {
          (manifest.container && !manifest.container->volumes.empty());
 }
 
-bool hasDataAt(const Placed& where, const std::vector<ObservedInstance>& observed) {
-  return std::ranges::any_of(observed, [&](const ObservedInstance& one) {
-    return one.id == where.instance && one.host == where.host && one.has_data;
-  });
-}
-
 std::string describeUnwritableSource(const Move& move, const std::string& error) {
   NextStep last = commandStep("Bring the data to its new host", "data import " + move.id.text());
   last.do_first = fmt::format(
@@ -31,6 +25,12 @@ std::string describeUnwritableSource(const Move& move, const std::string& error)
 }
 
 }  // namespace
+
+bool hasDataAt(const Placed& where, const std::vector<ObservedInstance>& observed) {
+  return std::ranges::any_of(observed, [&](const ObservedInstance& one) {
+    return one.id == where.instance && one.host == where.host && one.has_data;
+  });
+}
 
 std::vector<Move> movesBetween(const Placement& before, const Placement& after) {
   std::map<InstanceId, HostName> hosts;

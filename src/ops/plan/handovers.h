@@ -39,6 +39,8 @@ struct PlannedCopy {
 // The instances whose old and new process run side by side during this plan.
 Placement overlappingIn(const Plan& plan);
 
+bool hasDataAt(const Placed& where, const std::vector<ObservedInstance>& observed);
+
 struct DataWarning {
   InstanceId id;
   std::string text;

@@ -138,7 +138,7 @@ Plan planUndoAlone(Progress& progress, const std::set<InstanceId>& ids) {
 
 bool PlanOutcome::failedAt(const Placed& place) const {
   return std::ranges::any_of(failures, [&](const InstanceFailure& one) {
-    return one.id == place.instance && one.host == place.host && !one.is_of_stop;
+    return one.id == place.instance && one.host == place.host;
   });
 }
 

@@ -24,7 +24,6 @@ struct InstanceFailure {
   Error cause{};                           // if a request has failed
   bool is_renewed = false;                 // it keeps its new generation
   bool exceeds_budget = false;             // only a recovery has gone on past it
-  bool is_of_stop = false;                 // only its stop was not clean; the change went on
   std::string text() const { return fmt::format("{} on {}: {}", id, host, problem); }
 };
 // For a request to its host that ended in `error`, or a start that did not make it ready.

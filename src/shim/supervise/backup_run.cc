@@ -181,6 +181,7 @@ void BackupRun::handOver(const BackupFindings& /*found*/) {
 
 // The guests go first, so that visitors do not wait for a worker to finish its task.
 void BackupRun::pauseGuests(const Result<void>& handed_over) {
+  reply_.is_unclean = !handed_over;
   if (!handed_over) reply_.warning = "the snapshot was saved, but " + handed_over.error().message;
   if (const Result<void> can = checkCanStopAll(); !can) return failWith(can.error());
   stage_ = "stopping its guests";

@@ -13,7 +13,6 @@ using protocol::ProbeKind;
 constexpr Millis kLongestExtension = std::chrono::hours(24);  // by one EXTEND_TIMEOUT_USEC
 constexpr int kWatchdogParts = 3;
 constexpr Millis kCheckTurnEvery{500};
-constexpr int kTrialAttempts = 3;
 constexpr Millis kBetweenTrialAttempts{200};
 
 // 0 if the text is not a number of this type.
@@ -56,7 +55,7 @@ void Health::tryProbe(const protocol::Probe& probe, TrialDone done) {
   if (!target) return done(target.error().message);
   trial_done_ = std::move(done);
   trial_target_ = std::move(*target);
-  attemptTrial(kTrialAttempts);
+  attemptTrial(protocol::kTrialAttempts);
 }
 
 // The answer comes from a timer, because it may start the checks again, which ends the attempt.

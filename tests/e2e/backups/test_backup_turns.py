@@ -45,6 +45,7 @@ class TurnsTest(unittest.TestCase):
         wait_for(lambda: all("waits_since" in one for one in self.backups()[:2]), 180, "two backups that wait")
         problem = wait_for(lambda: c.problems("member").get("backup"), 180, "the problem")
         self.assertIn("needs 2 other instances serving", problem["text"])
+        self.assertIn("--allow-degraded", c.run("data", "backup", "member/0", check=77).stdout)
         self.assertEqual(self.changes()[before:], [])
 
         c.text("start", "member/2")

@@ -2,6 +2,7 @@
 
 import json
 import re
+import subprocess
 import unittest
 from pathlib import Path
 
@@ -71,6 +72,17 @@ class Lists(Scenarios):
         self.c.run("apply", "idle", "--yes")
         self.assertEqual(self.configs("user"), [self.listed(["host1", "host3"], 7106)])
         self.assertNotEqual(self.pids("user"), before)
+
+    def test_a_stateful_client_restarts_for_a_file_with_reload_false(self):
+        self.service("store", "", 7107, place={"hosts": ["host1"]})
+        self.service("keeper", LIST % ("members.store", "members.store"), "auto", place={"hosts": ["host1"]},
+                     depends_on=["store"], stateful=True, reload={"signal": "HUP"},
+                     config=[{"template": "keeper.mustache", "path": "app.conf", "reload": False}])
+        self.deploy("store")
+        self.deploy("keeper")
+        self.c.edit("store", "host1", "host2")
+        self.c.run("apply", "store", "--yes")
+        self.assertEqual(self.configs("keeper"), [self.listed(["host2"], 7107)])
 
     def test_members_of_another_service_are_an_error(self):
         self.service("lone", LIST % ("members.raft", "members.raft"), "auto")
@@ -193,8 +205,29 @@ class PreStop(SharedCluster):
         self.c.run("apply", "stubborn", "--yes")
         self.assertEqual(self.pids("stubborn"), before)
         self.sabotage("sleep 1000")
-        self.assertIn("timed out after 200ms", self.c.run("stop", "stubborn/0", "--yes", check=2).stdout)
+        stopped = self.c.json("stop", "stubborn/0", "--yes", check=2)
+        self.assertEqual((stopped["exit"], stopped["failures"]), (2, []))
+        self.assertIn("timed out after 200ms", stopped["unclean_stops"][0]["problem"])
         self.assertEqual(len(self.c.endpoints("stubborn")), 1)
+        self.assertEqual(self.c.json("history", "stubborn")["entries"][-1]["ending"], "partial")
+
+    def test_a_failure_holds_up_no_other_service(self):
+        self.deploy("base")
+        self.deployed("top", more="depends_on: [base]\n")
+        self.sabotage("exit 1")
+        before = self.pids("top")
+        self.c.run("restart", "base", "top", "--yes", check=2)
+        self.assertEqual(set(self.pids("top").values()) & set(before.values()), set())
+        export = subprocess.run(self.c.command("data", "export", "base/0", "--yes"), env=self.c.environment(),
+                                capture_output=True, check=False)
+        self.assertEqual(export.returncode, 2, export.stderr)
+
+    def test_a_failure_hides_no_crash_of_the_successor(self):
+        self.deploy("late", place="{hosts: [host1], per_host: 2}", order="stop-first")
+        self.sabotage("""[ $CLUSTERCTL_INSTANCE = late/1 ] &&
+            kill -9 $(grep -lsz '^CLUSTERCTL_INSTANCE=late/0$' /proc/[0-9]*/environ | cut -d/ -f3); exit 1""")
+        self.c.run("deploy", "late", "2", check=3)
+        self.assertEqual(self.c.versions("late"), ["1", "1"])
 
 
 class History(SharedCluster):
@@ -250,7 +283,9 @@ class SecretsOfHosts(SharedCluster):
         self.c.run("apply", "tls", "--yes")
         self.assertEqual(self.pids("tls")["tls/0"], before["tls/0"])
 
-        for host in 2, 3, 4:
+        self.key(4).unlink()
+        self.assertIn("host4 keeps its stored value", self.c.run("deploy", "tls", "1").stderr)
+        for host in 2, 3:
             self.key(host).unlink()
         self.c.run("migrate", "tls/0", "--to", "host4")
         self.assertEqual(self.served(), {"host4": "tls-key-of-4", "host3": "tls-key-of-3-rotated"})

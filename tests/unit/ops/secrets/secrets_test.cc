@@ -140,7 +140,7 @@ TEST_CASE("rendering: the process settings of a manifest reach the shim") {
 
 TEST_CASE("hooks: each is due once per new version, and again only after a failure") {
   using Due = std::vector<DeployHook>;
-  const ServiceHooks hooks{HookCommand{}, HookCommand{}, std::nullopt};
+  const ServiceHooks hooks{HookCommand{}, HookCommand{}, std::nullopt, std::nullopt};
   Desired desired;
   desired.version = "2";
   desired.good = {{"2", "b", {}}, {"1", "a", {}}};
