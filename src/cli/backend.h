@@ -4,6 +4,7 @@
 #include <memory>
 
 #include "ops/fleet/host_pool.h"
+#include "ops/fleet/safety_rules.h"
 #include "ops/state/identity.h"
 #include "registry/register.h"
 
@@ -33,6 +34,8 @@ class Backend {
                                                                      bool looks_only) = 0;
   virtual registry::Registers& registers() = 0;
   virtual ops::Identity identity() = 0;
+  // For the rules that apply before the command has its hosts.
+  virtual ops::SafetyRules rules() const { return {}; }
   // A master runs no secret sources, and deploys releases that only a host has.
   virtual bool isMaster() const { return false; }
   // See Operation::on_locked.

@@ -96,7 +96,8 @@ Result<const Inventory*> Context::inventory() {
   if (inventory_) return inventory_.get();
   LoadedInventory loaded = loadInventory(DiskFiles(), globals_.inventory);
   // What is merely untidy is told by `validate`, not by every command.
-  const bool usable = loaded.usable && (may_leave_out_ || uses_deployed_);
+  const bool has_rule = backend_ == nullptr || backend_->rules().ignores_broken_manifests;
+  const bool usable = loaded.usable && (may_leave_out_ || uses_deployed_) && has_rule;
   if (!loaded.ok() && !usable) return fail(toError(loaded.problems));
   if (usable) tellLeftOut(loaded.problems);
   if (usable && uses_deployed_) loaded.usable = withStandIns(std::move(*loaded.usable));

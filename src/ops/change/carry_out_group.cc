@@ -138,7 +138,8 @@ Result<ChangeRequest> prepareBeforeLock(GroupRun& run) {
   ChangeRequest request{first.action, {}, first.options.lock_wait, first.version.str()};
   request.takes_over = first.options.takes_over;
   request.is_of_apply = first.is_of_apply;
-  if (!first.isMove()) request.may_displace = [&run] { return isAcceptedRecovery(run); };
+  if (!first.isMove() && run.operation.runtime().rules().displaces_repairs)
+    request.may_displace = [&run] { return isAcceptedRecovery(run); };
   std::set<HostName> hosts;
   for (const WantedService& one : run.wanted.services) {
     const Intent& intent = intentOf(placed, one);

@@ -10,7 +10,11 @@ struct SafetyRules {
   bool keeps_unreachable_published = true;  // an instance whose host the command has lost
   bool watches_recovery = true;
   bool refuses_second_rollback = true;
+  bool displaces_repairs = true;  // a recovery takes the leader's lock
   bool gives_up_on_hung_hosts = true;
+  bool publishes_before_dependents = true;
+  bool passes_unfit_process = true;  // of an application, if it has no other host
+  bool ignores_broken_manifests = true;
 };
 
 }  // namespace cctl::ops

@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <csignal>
+#include <functional>
 
 #include "cli/app.h"
 
@@ -40,6 +41,10 @@ Job::Job(World& world, JobOptions options)
       stack_(new char[kStackSize]) {
   // This tells the jobs of this process apart.
   identity_.ci_job = options_.ci_job.empty() ? nextIdentity(world).ci_job : options_.ci_job;
+  if (options_.lanes != nullptr) {
+    options_.run.interleave = std::bind_front(&Job::runInLanes, this);
+    options_.run.forks = world.hosts.size();
+  }
   ::getcontext(&own_);
   own_.uc_stack.ss_sp = stack_.get();
   own_.uc_stack.ss_size = kStackSize;
@@ -66,8 +71,22 @@ void Job::resume() {
 }
 
 void Job::waitUntil(Millis time) {
+  if (options_.lanes != nullptr && options_.lanes->current())
+    return options_.lanes->waitUntil(time);
   wakes_at_ = time;
   ::swapcontext(&own_, &caller_);
+}
+
+bool Job::runInLanes(size_t count, size_t at_once, const std::function<void(size_t)>& work) {
+  if (options_.lanes->current() || count < 2 || at_once < count) return false;
+  size_t ended = 0;
+  for (size_t i = 0; i < count; ++i)
+    options_.lanes->spawn(nullptr, [&, i] {
+      work(i);
+      if (++ended == count) wakes_at_ = world_.now;
+    });
+  waitUntil(Millis::max());
+  return true;
 }
 
 // A held command keeps renewing its leases.

@@ -6,6 +6,7 @@
 
 #include "base/fd.h"
 #include "cli/backend.h"
+#include "sim/cluster/fibers.h"
 #include "sim/ops/process.h"
 
 namespace cctl::opsim {
@@ -17,6 +18,8 @@ struct JobOptions {
   int hold_at = 0;
   std::string hold_name;
   RunOptions run;
+  // If set, the work for several hosts runs on these side by side. Such a job must not be killed.
+  Fibers* lanes = nullptr;
 };
 
 // A standard stream of a job, kept in memory.
@@ -57,10 +60,12 @@ class Job final : private cli::Backend {
                                                const CancelToken* cancel, bool looks_only) override;
   registry::Registers& registers() override { return *processes_.back(); }
   ops::Identity identity() override { return identity_; }
+  ops::SafetyRules rules() const override { return options_.run.rules; }
 
   static void enter();
   void onStep(std::string_view step);
   void waitUntil(Millis time);
+  bool runInLanes(size_t count, size_t at_once, const std::function<void(size_t)>& work);
 
   World& world_;
   JobOptions options_;

@@ -11,7 +11,10 @@
 #include <nlohmann/json.hpp>
 
 #include "base/file.h"
+#include "model/parse/disk_files.h"
+#include "model/parse/load.h"
 #include "sim/cli/scheduler.h"
+#include "sim/cluster/sim_master.h"
 #include "sim/ops/serving_sweep.h"
 
 namespace cctl::opsim {
@@ -91,11 +94,27 @@ const std::map<std::string, bool ops::SafetyRules::*> kRules = {
     {"keeps_unreachable_published", &ops::SafetyRules::keeps_unreachable_published},
     {"watches_recovery", &ops::SafetyRules::watches_recovery},
     {"refuses_second_rollback", &ops::SafetyRules::refuses_second_rollback},
-    {"gives_up_on_hung_hosts", &ops::SafetyRules::gives_up_on_hung_hosts}};
+    {"displaces_repairs", &ops::SafetyRules::displaces_repairs},
+    {"gives_up_on_hung_hosts", &ops::SafetyRules::gives_up_on_hung_hosts},
+    {"publishes_before_dependents", &ops::SafetyRules::publishes_before_dependents},
+    {"passes_unfit_process", &ops::SafetyRules::passes_unfit_process},
+    {"ignores_broken_manifests", &ops::SafetyRules::ignores_broken_manifests}};
+
+// The mutant of a rule that pure code applies: no register says that a recovery has passed an
+// instance.
+void forgetPassedInstances(World& world) {
+  for (const std::string& service : world.keysBelow("desired/")) {
+    JsonText& stored = world.registers.at("desired/" + service).value;
+    Json value = Json::parse(stored.text);
+    if (value.contains("targets") && value["targets"].erase("recovery_keeps") > 0)
+      stored.text = dumpJson(value);
+  }
+}
 
 class Driver {
  public:
-  explicit Driver(int host_count) : world_(host_count), scheduler_(world_) {
+  explicit Driver(int host_count)
+      : cluster_(World(host_count)), scheduler_(world_, cluster_.fibers) {
     // The CLI prints ages by the real clock.
     world_.epoch = std::chrono::floor<Millis>(SystemClock().wall());
     world_.programs = [this](const protocol::GenerationSpec& spec, const std::string& host) {
@@ -117,20 +136,27 @@ class Driver {
     const std::string what = request.at("do");
     if (what == "start")
       return scheduler_.add({request.at("arguments"), request.at("ci_job"), request.at("hold_at"),
-                             request.at("hold_name"), run_options_});
+                             request.at("hold_name"), run_options_, lanes_});
     if (what == "follow") return follow(scheduler_.job(request.at("job")), request);
     if (what == "events") return events_;
-    if (what == "take-losses") return std::exchange(losses_, Json::array());
+    if (what == "take-changes") return std::exchange(changes_, Json::array());
+    if (what == "take-leader-log")
+      return {{"lines", std::exchange(cluster_.trace, {})},
+              {"violations", std::exchange(cluster_.violations, {})}};
     if (what == "now") return world_.now.count();
     if (what == "inspect") return inspect(world_.host(request.at("host")));
     if (what == "signal")
       scheduler_.job(request.at("job")).signal(request.at("signal"));
     else if (what == "release")
       scheduler_.job(request.at("job")).release();
-    else if (what == "record-losses")
-      recordLosses(request.at("service"), request.at("host"));
+    else if (what == "use-lanes")
+      lanes_ = &cluster_.fibers;
+    else if (what == "record-changes")
+      recordChanges(request.at("service"), request.at("host"));
     else if (what == "drop-rule")
-      run_options_.rules.*kRules.at(request.at("rule").get<std::string>()) = false;
+      dropRule(request.at("rule"));
+    else if (what == "start-leader")
+      startLeader(request.at("inventory"));
     else if (what == "sleep")
       scheduler_.advance(Millis(request.at("ms").get<int>()), [] { return false; });
     else
@@ -138,16 +164,37 @@ class Driver {
     return nullptr;
   }
 
-  // From now on, notes each request of a command after which a client on `client_host` reaches
-  // fewer instances than just before it.
-  void recordLosses(const std::string& service, int client_host) {
-    run_options_.around_change = [this, service, client_host](const Effect& effect, bool is_done) {
+  void dropRule(const std::string& rule) {
+    if (rule == "remembers_passed_instances")
+      run_options_.before_effect = [this](Process&, const Effect&) {
+        forgetPassedInstances(world_);
+      };
+    else
+      run_options_.rules.*kRules.at(rule) = false;
+  }
+
+  // A real master in the foreground. It keeps the inventory as it is now.
+  void startLeader(const std::string& directory) {
+    world_.useInventory(
+        std::make_shared<Inventory>(loadInventory(DiskFiles(), directory).inventory.value()));
+    leader_.emplace(cluster_, "leader");
+  }
+
+  // From now on, notes each request of a command or of the leader after which a client on
+  // `client_host` reaches other instances than just before it.
+  void recordChanges(const std::string& service, int client_host) {
+    const auto observe = [this, service, client_host](const std::string& effect, bool is_done) {
       const std::set<std::string> now = hostsServing(world_, world_.host(client_host), service);
       const std::set<std::string> before = std::exchange(serving_, now);
-      if (is_done && now.size() < before.size())
-        losses_.push_back({{"effect", effect.op + " " + effect.subject + " on " + effect.host},
-                           {"before", before},
-                           {"after", now}});
+      if (is_done && now != before)
+        changes_.push_back(
+            {{"effect", effect}, {"at", world_.now.count()}, {"before", before}, {"after", now}});
+    };
+    run_options_.around_change = [observe](const Effect& effect, bool is_done) {
+      observe(effect.op + " " + effect.subject + " on " + effect.host, is_done);
+    };
+    cluster_.around_request = [observe](const std::string& request, bool is_done) {
+      observe("the leader's " + request, is_done);
     };
   }
 
@@ -242,12 +289,15 @@ class Driver {
   static constexpr int kPidsPerHost = 100'000;  // tests compare the pids of different hosts
 
   TestLink link_;
-  World world_;
+  Cluster cluster_;
+  World& world_ = cluster_.world;
   Scheduler scheduler_;
+  std::optional<SimMaster> leader_;
   Json events_ = Json::array();
   RunOptions run_options_;  // of each further command
+  Fibers* lanes_ = nullptr;
   std::set<std::string> serving_;
-  Json losses_ = Json::array();
+  Json changes_ = Json::array();
 };
 
 }  // namespace

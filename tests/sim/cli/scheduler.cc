@@ -24,9 +24,11 @@ void Scheduler::advance(Millis limit, const std::function<bool()>& is_done) {
   const Millis end = world_.now + limit;
   while (!is_done() && world_.now < end) {
     Job* next = nextJob();
-    const Millis due = std::min({end, nextHostEvent(), next ? next->wakesAt() : end});
+    const Millis due =
+        std::min({end, nextHostEvent(), fibers_.nextDue(), next ? next->wakesAt() : end});
     world_.now = std::max(world_.now, due);
     world_.supervise();
+    fibers_.waitUntil(world_.now);
     if (next && next->wakesAt() <= world_.now) next->resume();
   }
 }

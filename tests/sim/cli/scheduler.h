@@ -1,15 +1,16 @@
-// Runs jobs and the hosts' processes in the order of simulated time.
+// Runs jobs, a master's fibers and the hosts' processes in the order of simulated time.
 #pragma once
 
 #include <deque>
 
 #include "sim/cli/job.h"
+#include "sim/cluster/fibers.h"
 
 namespace cctl::opsim {
 
 class Scheduler {
  public:
-  explicit Scheduler(World& world) : world_(world) {}
+  Scheduler(World& world, Fibers& fibers) : world_(world), fibers_(fibers) {}
 
   // Returns the number of the job. It runs only during advance().
   size_t add(JobOptions options);
@@ -22,6 +23,7 @@ class Scheduler {
   Millis nextHostEvent() const;
 
   World& world_;
+  Fibers& fibers_;
   std::deque<Job> jobs_;
 };
 

@@ -1,10 +1,14 @@
 # Real masters and real commands side by side, on fake hosts, registers and time.
-add_executable(cluster_sim advice.cc checkout.cc cluster.cc command_line.cc contact_checks.cc data_checks.cc events.cc
-                           fibers.cc installed_bundle.cc main.cc master_link.cc mutants.cc oracle.cc regressions.cc
-                           requests.cc schedule.cc sending_checks.cc sim_master.cc team_checks.cc twin_runs.cc
-                           change_list.cc decision_checks.cc old_world.cc remedy_table.cc first_remedy.cc
-                           migration_checks.cc health_rules.cc receivers.cc hung_rules.cc)
-target_link_libraries(cluster_sim PRIVATE layer_cli ops_world)
+add_library(cluster_world STATIC checkout.cc cluster.cc fibers.cc master_link.cc old_world.cc receivers.cc sim_master.cc)
+target_link_libraries(cluster_world PUBLIC layer_cli ops_world)
+clusterctl_tune(cluster_world 1 UPPER)
+clusterctl_unity(cluster_world)
+
+add_executable(cluster_sim advice.cc command_line.cc contact_checks.cc data_checks.cc events.cc installed_bundle.cc
+                           main.cc mutants.cc oracle.cc regressions.cc requests.cc schedule.cc sending_checks.cc
+                           team_checks.cc twin_runs.cc change_list.cc decision_checks.cc remedy_table.cc
+                           first_remedy.cc migration_checks.cc health_rules.cc hung_rules.cc)
+target_link_libraries(cluster_sim PRIVATE cluster_world)
 clusterctl_tune(cluster_sim 1 UPPER)
 clusterctl_unity(cluster_sim)
 add_test(NAME cluster_schedules COMMAND cluster_sim run --seed 1 --schedules $<IF:$<CONFIG:Release>,300,3>)

@@ -46,6 +46,8 @@ struct Mutant {
 
 struct Cluster {
   Cluster(Mutant without, Setup chosen);
+  // For a caller that deploys its own services, and says what their programs do.
+  explicit Cluster(World empty) : mutant(), setup(), world(std::move(empty)) {}
   Cluster(const Cluster&) = delete;
   Cluster& operator=(const Cluster&) = delete;
   ~Cluster() = default;
@@ -85,6 +87,8 @@ struct Cluster {
   // By host and service: what the programs do that start there from now on.
   std::map<std::pair<std::string, std::string>, Behavior> broken;
   std::map<std::string, int> master_requests;  // how many hosts have answered, by "op"
+  // Called just before a host answers a master's request, and again just after that.
+  std::function<void(const std::string& request, bool is_done)> around_request;
   bool registry_was_restored = false;
   std::vector<std::string> trace;
   Violations violations;

@@ -37,6 +37,7 @@ class Fibers {
   // Inside a fiber, lets the others run. Outside, it runs them.
   void waitUntil(Millis time);
   void wait(Millis duration) { waitUntil(world_.now + duration); }
+  Millis nextDue() const { return due_.empty() ? Millis::max() : due_.begin()->first; }
   // Null outside a fiber.
   const std::shared_ptr<Fiber>& current() const { return current_; }
   size_t alive() const { return alive_; }

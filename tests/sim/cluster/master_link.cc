@@ -195,7 +195,12 @@ class MasterLink final : public ssh::Stream {
   Answer handle(const Json& request) {
     const std::string op = request.value("op", "");
     ++cluster_.master_requests[op];
+    const auto report = [&](bool is_done) {
+      if (cluster_.around_request) cluster_.around_request(op + " on " + host_.name, is_done);
+    };
+    report(false);
     Answer answer = host_.handle(request, cluster_.world.wall(), cluster_.world.programs);
+    report(true);
     if (!changesInstances(op) || !answer.accepted) return answer;
     const Json& about = request.contains("spec") ? request["spec"] : request["instance"];
     if (op == opOf<protocol::StartRequest>() && hostsMayHang())

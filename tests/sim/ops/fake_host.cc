@@ -113,7 +113,9 @@ class Handler {
   }
 
   int end(const InstanceRef& ref, FakeGeneration& generation) {
-    if (generation.ready())
+    // A command that has just seen a process down cannot know that it is back.
+    const bool is_just_back = generation.restarts > 0 && now_ - generation.since < Millis(200);
+    if (generation.ready() && !is_just_back)
       answer_.ended.push_back({ref, generation.ports, generation.unready_pid != generation.pid});
     return host_.stop(generation, now_) ? 1 : 0;
   }

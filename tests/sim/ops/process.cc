@@ -216,7 +216,7 @@ class SimProcess final : public OpenProcess, public ops::EventSink {
   const CancelToken* cancel() const override { return outer_cancel_ ? outer_cancel_ : &cancel_; }
   ops::EventSink& events() override { return events_; }
   // With one fork, code that fans out without the runtime starts no threads, which must not wait.
-  size_t forks() const override { return runtime_.wait_until ? 1 : 64; }
+  size_t forks() const override { return runtime_.wait_until ? options_.forks : 64; }
   ops::Runtime& runtime() const override { return runtime_; }
 
   // ---- registers ----

@@ -45,6 +45,7 @@ struct RunOptions {
   ops::SafetyRules rules{};   // a mutant lacks one
   // Called just before a host answers a changing request, and again just after that.
   std::function<void(const Effect&, bool is_done)> around_change{};
+  size_t forks = 1;  // with `wait_until`; more need `interleave`
 };
 
 struct Outcome : Report {

@@ -37,6 +37,8 @@ class World {
   // A manifest with one `auto` port, a readiness probe and `observe: 0s`, and then `more`.
   void putService(const std::string& service, const std::string& place,
                   const std::string& more = "");
+  // For a world whose inventory is on the disk. It replaces that of the functions above.
+  void useInventory(std::shared_ptr<const Inventory> read) { inventory_ = std::move(read); }
   const std::shared_ptr<const Inventory>& inventory() const { return inventory_; }
   // Adds the release to the store that all worlds of this process share.
   static const ops::ReleaseSource& release(const std::string& service, const std::string& version);
