@@ -36,14 +36,15 @@ Result<bool> skipUnfitHosts(Operation& operation, WantedService& wanted, const S
   Intent intent = placement.intent;
   const std::vector<const Intent*> siblings = siblingsOf(intent, seen);
   const std::vector<HostConnection*> targets = targetHosts(operation, intent);
-  if (targets.empty() || error.code == Code::kCancelled || error.code == Code::kUnreachable)
-    return fail(error);
+  if (targets.empty() || error.code == Code::kCancelled) return fail(error);
+  if (error.code == Code::kUnreachable) return fail(withWayPastLostHost(intent.policy(), error));
   const Result<Snapshot> snapshot = observeService(operation, wanted.service, intent.hosts);
   if (!snapshot) return fail(error);
   intent.joins_recovery = isAnyRecovery(operation, siblings);
   intent.is_recovery = isRecovery(*snapshot, intent);
   // An application's recovery goes on without a whole process, unless that one runs its hooks.
-  const bool is_dispensable = intent.is_recovery && !siblings.empty() && !wanted.hasHooks();
+  const bool is_dispensable = intent.is_recovery && !siblings.empty() && !wanted.hasHooks() &&
+                              operation.runtime().rules().passes_unfit_process;
 
   // If the policy skips no host with such an error, a second push is of no use.
   UnfitHosts unfit{.errors = {{targets.front()->name, error}},

@@ -14,6 +14,9 @@ using Budget = FailurePolicy::Budget;
 using WhenSpent = FailurePolicy::WhenSpent;
 using UnfitHost = FailurePolicy::UnfitHost;
 
+constexpr const char* kRepairOrSkip =
+    "\nrepair that host, or add --skip-unreachable to go on without it";
+
 bool skipsHostWith(UnfitHost rule, const Error& why) {
   if (why.code == Code::kCancelled || why.code == Code::kUnreachable) return false;
   const bool is_refusal = why.code == Code::kRefused || why.code == Code::kBadInput;
@@ -179,8 +182,15 @@ Result<HostErrors> hostsToSkip(const FailurePolicy& policy, const UnfitHosts& un
   if (skipsAll(policyOf(policy.kind, {.skip_unreachable = true}).unfit_host, unfit))
     refusal.message += refusal.cause == Cause::kNeedsRoom
                            ? "; or add --skip-unreachable to go on without that host"
-                           : "\nrepair that host, or add --skip-unreachable to go on without it";
+                           : kRepairOrSkip;
   return fail(std::move(refusal));
+}
+
+Error withWayPastLostHost(const FailurePolicy& policy, Error error) {
+  if (policy.most_unreachable != SIZE_MAX &&
+      policyOf(policy.kind, {.skip_unreachable = true}).most_unreachable == SIZE_MAX)
+    error.message += kRepairOrSkip;
+  return error;
 }
 
 std::optional<Error> whyPlanEnds(const FailurePolicy& policy, size_t skipped_hosts,
@@ -203,7 +213,7 @@ std::optional<Error> whyPlanEnds(const FailurePolicy& policy, size_t skipped_hos
   if (policy.most_unreachable > 0)
     text += fmt::format("; {} unreachable, and upgrade.max_unreachable is {}",
                         counted(unreachable, "host"), policy.most_unreachable);
-  return Error{Code::kFailed, text};
+  return withWayPastLostHost(policy, {Code::kFailed, text});
 }
 
 std::optional<Error> whyRecoveryStops(const FailurePolicy& policy, const Progress& progress) {

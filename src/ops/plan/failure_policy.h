@@ -129,6 +129,8 @@ struct UnfitHosts {
 };
 // Returns `errors`, or else the refusal, with the option that would let the command go on.
 [[nodiscard]] Result<HostErrors> hostsToSkip(const FailurePolicy& policy, const UnfitHosts& unfit);
+// For a command that has ended because of a lost host: adds the option that would let it go on.
+Error withWayPastLostHost(const FailurePolicy& policy, Error error);
 
 // ---- during a plan ----
 
