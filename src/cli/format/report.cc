@@ -23,20 +23,19 @@ std::string exitText(const protocol::ExitReport& exit) {
 }
 
 std::string failureText(const ops::InstanceFailure& failure) {
-  std::string end;
-  if (failure.exit) {
-    protocol::ExitReport exit = *failure.exit;
-    if (failure.problem.find(exit.stopped_for) != std::string::npos) exit.stopped_for.clear();
-    end = fmt::format("{} after {}", exitText(exit), humanDuration(exit.uptime));
-  }
-  // A failed start reports only its exit. Below a rollback, that seems to be the old process's.
-  const char* subject = failure.exit && failure.problem == end ? "the new process ended with " : "";
+  using enum ops::InstanceFailure::Kind;
+  // Below a rollback, a bare exit would seem to be that of the old process.
+  const char* subject = failure.kind == kExitedAtStart ? "the new process failed: " : "";
   std::string text = fmt::format("{} on {}: {}{}\n", failure.id, failure.host, subject,
                                  printable(failure.problem));
-  if (failure.problem.find(failure.health_answer) == std::string::npos)  // not told already
+  if (failure.kind != kNotReady && !failure.health_answer.empty())
     text += fmt::format("  last health check: {}\n", printable(failure.health_answer));
   if (!failure.exit) return text;
-  if (failure.problem.find(end) == std::string::npos) text += "  ended with " + end + "\n";
+  if (failure.kind != kExitedAtStart) {
+    protocol::ExitReport exit = *failure.exit;
+    if (failure.kind == kNotReady) exit.stopped_for.clear();
+    text += fmt::format("  ended with {} after {}\n", exitText(exit), humanDuration(exit.uptime));
+  }
   if (failure.exit->last_lines.empty()) return text + "  the program wrote no output\n";
   text += "  last output:\n";
   for (const std::string& line : failure.exit->last_lines)
@@ -134,8 +133,7 @@ void warnMissed(Context& context, const ops::HostErrors& missed) {
                                       ? "; make room on its disk, then run 'clusterctl sync'"
                                       : "; fix that, then run 'clusterctl sync'";
     context.progress().warning(
-        host.str(),
-        fmt::format("could not save the new endpoints: {}{}", error.message, mend));
+        host.str(), fmt::format("could not save the new endpoints: {}{}", error.message, mend));
   }
   if (unreached.empty()) return;
   context.progress().warning(foldHosts(unreached),

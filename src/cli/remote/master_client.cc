@@ -28,12 +28,13 @@ Error errorOfAnswer(const std::string& url, int status, const Json& body) {
         fmt::format("{} answered with status {}, but not as a master; check the URL and any proxy",
                     url, status)};
   const std::string message = body.at("error");
-  // The command has checked its options by the same table as the master.
-  if (message.ends_with("does not work through a master"))
-    return {Code::kUsage,
-            fmt::format("{} as old as the one at {}; upgrade it with 'clusterctl serve --install'",
-                        message, url)};
-  if (body.contains("code")) return {codeFromName(body.at("code").get<std::string>()), message};
+  const Code code = codeFromName(body.value("code", ""));
+  // The client has checked its request by the same rules, so a master of its release accepts it.
+  if (status == 400 && code == Code::kUsage)
+    return {code, fmt::format("{}\nif the master at {} is older than this clusterctl, upgrade it "
+                              "with 'clusterctl serve --install'",
+                              message, url)};
+  if (body.contains("code")) return {code, message};
   if (status == 404 || status == 405 || status == 413)
     return {Code::kRefused,
             fmt::format("the master at {0} does not know this command, or the URL's path is wrong; "

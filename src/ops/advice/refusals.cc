@@ -2,19 +2,18 @@
 
 #include <algorithm>
 
-#include "base/split.h"
-
 namespace cctl::ops {
 
 void Refusals::add(const Result<void>& checked) {
-  if (checked) return;
-  std::set<std::string> lines;
-  for (const std::string_view line : splitAt(checked.error().message, "\n")) lines.emplace(line);
-  if (all_)
-    all_ = checked;
-  else if (!std::ranges::includes(lines_, lines))
-    all_.error().message += "\n" + checked.error().message;
-  lines_.merge(lines);
+  if (!checked && std::ranges::count(errors_, checked.error().message, &Error::message) == 0)
+    errors_.push_back(checked.error());
+}
+
+Result<void> Refusals::result() const {
+  if (errors_.empty()) return {};
+  Error all = errors_.front();
+  for (size_t i = 1; i < errors_.size(); ++i) all.message += "\n" + errors_[i].message;
+  return fail(std::move(all));
 }
 
 std::string waivedBy(std::string_view option, std::string_view finding) {

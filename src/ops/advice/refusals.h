@@ -1,9 +1,9 @@
 // Collects the reasons against a change, so that one refusal lists them all.
 #pragma once
 
-#include <set>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "base/result.h"
 
@@ -11,14 +11,13 @@ namespace cctl::ops {
 
 class Refusals {
  public:
-  // Adds an error. It ignores a success, and an error whose lines it has, each as a whole.
+  // Adds an error. It ignores a success, and an error that it already has.
   void add(const Result<void>& checked);
   // The first error, followed by the messages of the others on lines of their own.
-  [[nodiscard]] Result<void> result() const { return all_; }
+  [[nodiscard]] Result<void> result() const;
 
  private:
-  Result<void> all_;
-  std::set<std::string> lines_;
+  std::vector<Error> errors_;
 };
 
 // The warning for a finding that an option overrides.

@@ -70,9 +70,9 @@ std::string summary(const Operation& operation, const Planned& planned, WallTime
                   previous.empty() ? "nothing" : previous, operation.command + operation.remark,
                   operation.identity.text(), formatTime(begun), formatTime(SystemClock().wall()),
                   cause.message);
-  for (const InstanceFailure& failure : failures)
-    if (cause.message.find(failure.problem) == std::string::npos)  // a lone one is the cause
-      text += fmt::format("{} on {}: {}\n", failure.id, failure.host, failure.problem);
+  if (failures.size() < 2) return text;  // a lone one is the cause
+  text += "\nall failed instances:\n";
+  for (const InstanceFailure& failure : failures) text += fmt::format("  {}\n", failure.text());
   return text;
 }
 

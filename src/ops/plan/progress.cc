@@ -45,8 +45,14 @@ InstanceFailure failureOf(const InstanceId& id, const HostName& host, const Erro
 }
 
 InstanceFailure failureOf(const Placed& where, const protocol::StartReply& reply) {
-  return {where.instance, where.host, reply.problem,   reply.health_answer,
-          reply.exit,     false,      reply.port_taken};
+  using enum InstanceFailure::Kind;
+  return {.id = where.instance,
+          .host = where.host,
+          .problem = reply.problem,
+          .health_answer = reply.health_answer,
+          .exit = reply.exit,
+          .ports_taken = reply.port_taken,
+          .kind = reply.exit && reply.exit->stopped_for.empty() ? kExitedAtStart : kNotReady};
 }
 
 std::set<InstanceId> Progress::failed() const {

@@ -14,6 +14,13 @@
 namespace cctl::ops {
 
 struct InstanceFailure {
+  // What `problem` says, so that a report does not repeat it.
+  enum class Kind {
+    kOther,
+    kExitedAtStart,  // how the new process has ended by itself
+    kNotReady,       // why the shim has given up the start, with the probe's last answer
+  };
+
   InstanceId id;
   HostName host;
   std::string problem;
@@ -24,6 +31,7 @@ struct InstanceFailure {
   Error cause{};                           // if a request has failed
   bool is_renewed = false;                 // it keeps its new generation
   bool exceeds_budget = false;             // only a recovery has gone on past it
+  Kind kind = Kind::kOther;
   std::string text() const { return fmt::format("{} on {}: {}", id, host, problem); }
 };
 // For a request to its host that ended in `error`, or a start that did not make it ready.

@@ -1,7 +1,12 @@
 """A failed command says each thing once, and ends with what to type next and what serves. See simulated.py."""
 
+import http.server
+import json
+import subprocess
+import threading
 import unittest
 
+from harness import CLUSTERCTL
 from simulated import SimulatedFaults
 
 
@@ -21,7 +26,7 @@ class FailureMessages(SimulatedFaults):
         self.break_starts(lambda _service, version: version == "2")
         said = self.c.run("deploy", "api", "2", check=3).stdout
         self.assertEqual(said.count("exit status 3"), 1, said)
-        self.assertIn("api/0 on host1: the new process ended with exit status 3", said)
+        self.assertIn("api/0 on host1: the new process failed: exit status 3", said)
         self.assertRegex(said, r"api now: 2 instances serve version 1\napi 2: failed .*; version 1 is back\n$")
 
     def test_a_deploy_that_leaves_an_instance_down_does_not_sound_like_a_recovery(self):
@@ -61,6 +66,21 @@ class FailureMessages(SimulatedFaults):
         self.assertIn("add --skip-unreachable", refused.stdout + refused.stderr)
         said = self.c.run("deploy", "api", "2", "--skip-unreachable", check=2).stdout
         self.assertIn("api now: 1 instance serves version 1, and 1 instance serves version 2", said)
+
+    def test_an_apply_that_loses_a_host_advises_an_option_that_works(self):
+        self.deployed("api", "1")
+        self.c.append("services/api.yaml", "env: {MODE: b}\n")
+        _, failed = self.c.run_faulty(1, "exec", "apply", "--yes", name="start", command=lambda: self.c.bed.cut(2))
+        self.assertEqual(failed.returncode, 3)
+        self.assertIn("add --skip-unreachable", failed.stdout)
+        self.c.run("apply", "--yes", "--skip-unreachable", check=4)
+        self.assertEqual([one["env"]["MODE"] for one in self.c.bed.processes(1)], ["b"])
+
+    def test_a_start_that_times_out_names_its_reason_once(self):
+        self.deployed("api", "1")
+        self.c.release("api", "2", mode="never-ready")
+        said = self.c.run("deploy", "api", "2", check=3).stdout
+        self.assertEqual([said.count(words) for words in ("not ready within", "503", "ended with")], [1, 1, 1], said)
 
     def test_an_edit_that_a_full_host_cannot_store_advises_making_room(self):
         self.deployed("api", "1")
@@ -113,6 +133,29 @@ class FailureMessages(SimulatedFaults):
         self.c.bed.ask("sleep", ms=6000)
         said = self.c.run("status", check=None).stdout
         self.assertEqual((said.count("clusterctl logs api/"), said.count("clusterctl rollback api")), (2, 1), said)
+
+
+class OlderMaster(unittest.TestCase):
+    class Handler(http.server.BaseHTTPRequestHandler):
+        def do_POST(self):
+            self.rfile.read(int(self.headers["Content-Length"]))
+            body = json.dumps({"format": 1, "code": "usage", "error": "unknown key"}).encode()
+            self.send_response(400)
+            self.send_header("Content-Length", str(len(body)))
+            self.end_headers()
+            self.wfile.write(body)
+
+        def log_message(self, *_):
+            pass
+
+    def test_a_master_that_rejects_a_valid_request_is_to_be_upgraded(self):
+        server = self.enterContext(http.server.ThreadingHTTPServer(("127.0.0.1", 0), self.Handler))
+        threading.Thread(target=server.serve_forever).start()
+        self.addCleanup(server.shutdown)
+        done = subprocess.run([CLUSTERCTL, "status"], capture_output=True, text=True, timeout=120, env={
+            "CLUSTERCTL_SERVER": f"http://127.0.0.1:{server.server_port}", "CLUSTERCTL_TOKEN": "token"})
+        self.assertEqual(done.returncode, 64, done.stderr)
+        self.assertIn("clusterctl serve --install", done.stderr)
 
 
 if __name__ == "__main__":
