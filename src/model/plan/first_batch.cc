@@ -1,6 +1,7 @@
 #include "model/plan/first_batch.h"
 
 #include <algorithm>
+#include <set>
 
 #include "base/append.h"
 #include "model/config/defaults.h"
@@ -28,6 +29,17 @@ std::vector<InstanceId> batchOf(const Wave& wave) {
   return ids;
 }
 
+// Whether the wave stops every instance that has served without crashing, before it starts any.
+bool stopsAllStable(const Wave& wave, const ServiceState& before) {
+  if (std::holds_alternative<StartStep>(wave.steps.front())) return false;
+  std::set<InstanceId> stable = before.serving;
+  std::erase_if(stable, [&](const InstanceId& id) { return before.crashing.contains(id); });
+  const std::vector<InstanceId> batch = batchOf(wave);
+  return !stable.empty() && std::ranges::all_of(stable, [&](const InstanceId& id) {
+    return std::ranges::count(batch, id) > 0;
+  });
+}
+
 }  // namespace
 
 Millis watchOfRecovery(const Manifest& manifest) {
@@ -47,8 +59,11 @@ void watchFirstBatch(const Manifest& manifest, const ServiceState& before, bool 
     if (!upgrades && std::none_of(wave + 1, plan.waves.end(), is_batch)) return;
     wave->watch = hasReadinessCheck(manifest) ? kFirstBatchWatch : kUncheckedObserve;
     wave->watched = batchOf(*wave);
+    // If this batch will have to serve alone, it must last, whatever has made it crash before.
+    const auto next = std::find_if(wave + 1, plan.waves.end(), is_batch);
+    const bool serves_alone = upgrades && next != plan.waves.end() && stopsAllStable(*next, before);
     const size_t skipped = std::erase_if(wave->watched, [&](const InstanceId& id) {
-      return before.crashing.contains(id) || before.lapsed.contains(id);
+      return (before.crashing.contains(id) && !serves_alone) || before.lapsed.contains(id);
     });
     if (!wave->watched.empty()) return;
     wave->skips_watch = skipped > 0;
