@@ -6,6 +6,7 @@
 #include "model/plan/first_batch.h"
 #include "ops/plan/find_drift.h"
 #include "ops/plan/handovers.h"
+#include "ops/plan/ownership.h"
 #include "ops/serving/availability.h"
 #include "ops/serving/instance_drain.h"
 
@@ -245,7 +246,9 @@ Plan planChange(const Snapshot& snapshot, const Intent& intent) {
   plan.before = before;
   plan.heeds_lapses = heedsLapses(intent);
   plan.resumes = intent.resumes;
-  if (is_guarded) guardWaves(manifest, findServing(snapshot), plan);
+  // Instances in a crash loop are ready for moments, which must not block their own replacement.
+  if (is_guarded && !(intent.is_recovery && before.has_crashed))
+    guardWaves(manifest, findServing(snapshot), plan);
   return plan;
 }
 
