@@ -83,7 +83,14 @@ void EarlyPublisher::awaitOtherLanes(std::unique_lock<std::mutex>& lock) {
 
 void EarlyPublisher::publish(std::map<InstanceId, Running> ready) {
   const Execution checking(run_, operation_, run_.setting);
-  for (InstanceFailure& one : findUnreachable(checking, progress_, ready)) {
+  std::vector<InstanceFailure> failures = findUnreachable(checking, progress_, ready);
+  // A host may have been lost while its instance waited here. That fails only this instance.
+  for (const auto& [id, running] : ready)
+    if (const auto host = operation_.fleet.await(running.host);
+        !host && host.error().code == Code::kUnreachable &&
+        std::ranges::count(failures, id, &InstanceFailure::id) == 0)
+      failures.push_back(failureOf(id, running.host, host.error()));
+  for (InstanceFailure& one : failures) {
     ready.erase(one.id);
     result_.results.failures.push_back(std::move(one));
   }
@@ -93,7 +100,7 @@ void EarlyPublisher::publish(std::map<InstanceId, Running> ready) {
   Progress started;
   started.results.started = std::move(ready);
   Execution publishing(operation_, *run_.lease, run_.setting);
-  publishing.defers_dependents = true;
+  publishing.defers_dependents = operation_.runtime().rules().publishes_before_dependents;
   result_.error = perform(publishing, step, started).error;
 }
 
