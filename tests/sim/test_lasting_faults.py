@@ -36,6 +36,20 @@ class LastingFaults(unittest.TestCase):
     def test_an_undo_that_has_lost_ssh_withdraws_no_member_of_a_replica_set(self):
         self.check(Story("replica set", 3, "batch: 1", "lost SSH to all", 0, "nowhere", False, "hotfix", 22))
 
+    def test_a_deploy_that_loses_a_host_during_the_push_names_a_way_on(self):
+        self.check(Story("replica set", 3, "batch: 1", "lost SSH", 1, "nowhere", False, "hotfix", 3, True))
+
+    def test_a_deploy_watches_a_repaired_instance_before_it_stops_the_only_stable_one(self):
+        self.check(Story("plain", 2, "order: stop-first", "hanging start", 1, "partly", False, "late hotfix",
+                         has_leader=True))
+
+    def test_instances_in_a_crash_loop_do_not_block_their_own_rollback(self):
+        self.check(Story("application", 4, "order: stop-first", "hanging start", 0, "everywhere", False, "late hotfix",
+                         has_leader=True))
+
+    def test_a_shim_that_hangs_before_its_instance_is_published_undoes_no_rollback(self):
+        self.check(Story("dependency", 3, "order: stop-first", "hung shim", 2, "everywhere", False, "rollback", 11))
+
     def test_a_few_days(self):
         self.check_seeds("1-4")
 
@@ -68,6 +82,29 @@ class Mutants(unittest.TestCase):
         self.check("refuses_second_rollback", "back",
                    Story("plain", 3, "order: start-first", "stopped", 0, "nowhere", False, "rollback",
                          has_colleague=True))
+
+    def test_a_rollback_displaces_a_doomed_failover(self):
+        self.check("displaces_repairs", "slow",
+                   Story("plain", 3, "order: start-first", "dead host", 1, "everywhere", False, "rollback",
+                         has_leader=True))
+
+    def test_an_instance_that_a_rollback_has_passed_loses_its_clients(self):
+        self.check("remembers_passed_instances", "stale",
+                   Story("plain", 3, "order: start-first", "no new start", 1, "nowhere", False, "rollback",
+                         has_leader=True))
+
+    def test_a_recovery_publishes_without_waiting_for_dependent_services(self):
+        self.check("publishes_before_dependents", "late",
+                   Story("dependency", 3, "order: start-first", "stopped", 0, "everywhere", False, "rollback"))
+
+    def test_a_rollback_passes_the_full_host_of_the_only_worker(self):
+        self.check("passes_unfit_process", "partial",
+                   Story("application", 3, "order: start-first", "full disk", 1, "everywhere", False, "rollback"))
+
+    def test_a_rollback_works_with_a_broken_manifest(self):
+        self.check("ignores_broken_manifests", "partial",
+                   Story("plain", 3, "order: start-first", "stopped", 0, "everywhere", False, "rollback",
+                         has_broken_manifest=True))
 
     def test_a_rollback_gives_up_on_a_shim_that_hangs(self):
         self.check("gives_up_on_hung_hosts", "slow",
