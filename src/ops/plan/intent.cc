@@ -49,6 +49,16 @@ ServiceState stateBefore(const Snapshot& snapshot, const Intent& intent) {
   return stateOf(snapshot, silent);
 }
 
+// Whether all instances that serve are in a crash loop. A recovery need not keep one of those.
+bool servesOnlyBetweenCrashes(const Snapshot& snapshot, const ServiceState& before) {
+  std::set<InstanceId> looping;
+  for (const auto& [id, host] : placementOf(snapshot.service, snapshot.desired))
+    if (const protocol::InstanceStatus* status = snapshot.current(host, id.index);
+        status != nullptr && status->restarts > 1 && before.crashing.contains(id))
+      looping.insert(id);
+  return !before.serving.empty() && std::ranges::includes(looping, before.serving);
+}
+
 // Clients can also go to a peer that has lapsed, as long as it is published.
 RestartInput restartInputOf(const Snapshot& snapshot, const Intent& intent,
                             const Batching& batching) {
@@ -246,8 +256,7 @@ Plan planChange(const Snapshot& snapshot, const Intent& intent) {
   plan.before = before;
   plan.heeds_lapses = heedsLapses(intent);
   plan.resumes = intent.resumes;
-  // Instances in a crash loop are ready for moments, which must not block their own replacement.
-  if (is_guarded && !(intent.is_recovery && before.has_crashed))
+  if (is_guarded && !(intent.is_recovery && servesOnlyBetweenCrashes(snapshot, before)))
     guardWaves(manifest, findServing(snapshot), plan);
   return plan;
 }

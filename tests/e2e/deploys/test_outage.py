@@ -47,6 +47,19 @@ class Outage(SimulatedFaults):
         self.c.run("rollback", "app")
         self.assertEqual(self.c.versions("app-web") + self.c.versions("app-worker"), ["1"] * 3)
 
+    def test_an_instance_in_a_crash_loop_does_not_block_its_own_rollback(self):
+        self.deployed("api", "1", "2", order="stop-first")
+        usual = self.c.bed.behavior
+        self.c.bed.behavior = lambda process, host: (
+            {"lifetime_ms": 4000, "exit_status": 9} if process["version"] == "2" else usual(process, host))
+        self.c.bed.ask("break-disk", host=2)
+        for host in 1, 2:
+            self.c.bed.ask("kill-process", host=host, pid=self.c.bed.processes(host)[0]["pid"])
+        self.c.bed.ask("sleep", ms=30_000)
+        self.c.wait_for(lambda: not self.c.bed.processes(1))
+        self.c.wait_for(lambda: any(one["ready"] for one in self.c.bed.processes(1)))
+        self.assertIn("api now: 1 instance serves version 1", self.c.run("rollback", "api", check=2).stdout)
+
     def test_status_advises_no_rollback_for_an_instance_that_a_hotfix_has_passed(self):
         self.deployed("api", "1", "2", place="{hosts: [host1, host2, host3]}")
         self.c.release("api", "3")
