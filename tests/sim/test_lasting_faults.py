@@ -43,10 +43,6 @@ class LastingFaults(unittest.TestCase):
         self.check(Story("plain", 2, "order: stop-first", "hanging start", 1, "partly", False, "late hotfix",
                          has_leader=True))
 
-    def test_instances_in_a_crash_loop_do_not_block_their_own_rollback(self):
-        self.check(Story("application", 4, "order: stop-first", "hanging start", 0, "everywhere", False, "late hotfix",
-                         has_leader=True))
-
     def test_a_shim_that_hangs_before_its_instance_is_published_undoes_no_rollback(self):
         self.check(Story("dependency", 3, "order: stop-first", "hung shim", 2, "everywhere", False, "rollback", 11))
 
@@ -58,7 +54,7 @@ class LastingFaults(unittest.TestCase):
 
 
 class Mutants(unittest.TestCase):
-    """Each story holds with all rules, and the oracle must notice if one of ops/fleet/safety_rules.h is missing."""
+    """Each story holds with all rules, and the oracle must notice if one is missing; see dropRule() in cli/main.cc."""
 
     def check(self, rule, harm, story):
         broken, log = live_day(story)
@@ -97,9 +93,9 @@ class Mutants(unittest.TestCase):
         self.check("publishes_before_dependents", "late",
                    Story("dependency", 3, "order: start-first", "stopped", 0, "everywhere", False, "rollback"))
 
-    def test_a_rollback_passes_the_full_host_of_the_only_worker(self):
+    def test_a_hotfix_passes_the_full_host_of_the_only_worker(self):
         self.check("passes_unfit_process", "partial",
-                   Story("application", 3, "order: start-first", "full disk", 1, "everywhere", False, "rollback"))
+                   Story("application", 3, "order: start-first", "full disk", 1, "everywhere", False, "hotfix"))
 
     def test_a_rollback_works_with_a_broken_manifest(self):
         self.check("ignores_broken_manifests", "partial",

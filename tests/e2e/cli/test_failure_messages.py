@@ -152,8 +152,8 @@ class OlderMaster(unittest.TestCase):
         server = self.enterContext(http.server.ThreadingHTTPServer(("127.0.0.1", 0), self.Handler))
         threading.Thread(target=server.serve_forever).start()
         self.addCleanup(server.shutdown)
-        done = subprocess.run([CLUSTERCTL, "status"], capture_output=True, text=True, timeout=120, env={
-            "CLUSTERCTL_SERVER": f"http://127.0.0.1:{server.server_port}", "CLUSTERCTL_TOKEN": "token"})
+        env = {"CLUSTERCTL_SERVER": f"http://127.0.0.1:{server.server_port}", "CLUSTERCTL_TOKEN": "cctl_" + "0" * 64}
+        done = subprocess.run([CLUSTERCTL, "status"], capture_output=True, text=True, timeout=120, env=env)
         self.assertEqual(done.returncode, 64, done.stderr)
         self.assertIn("clusterctl serve --install", done.stderr)
 

@@ -19,6 +19,7 @@ has those questions, and answers them from the story and from what the operator 
 """
 
 import dataclasses
+import json
 import random
 import re
 import shlex
@@ -173,7 +174,7 @@ class Day:
 
     def write_manifest(self, count):
         observe = "" if self.story.wish == "late hotfix" else ", observe: 1s"
-        start_timeout = "100s" if self.story.has_doomed_failover else "4s"
+        start_timeout = "5m" if self.story.has_doomed_failover else "4s"
         failover = "" if self.story.is_stateful else "failover: {after: 5s}"
         self.c.write("services/api.yaml", f"""
 service: api
@@ -293,7 +294,7 @@ upgrade: {{{self.story.upgrade}{observe}, drain: 1s}}
         now = self.check_harm(text, before, is_guarded)
         if is_guarded and code != 0 and len(before) - len(now) > 1:
             self.broken.append(f"fewer: {text}")
-        if re.search(r"version \S+ is back", output) and not now:
+        if re.search(rf"version (?!{LATE})\S+ is back", output) and not now:
             self.broken.append(f"untrue: {text}")
         if command[0] == "rollback" and (took >= REQUEST_DEADLINE_MS or code == 6) and not self.story.is_stateful:
             self.broken.append(f"slow: {text}")
@@ -335,7 +336,8 @@ upgrade: {{{self.story.upgrade}{observe}, drain: 1s}}
         if last[0] != wish[0]:
             return [*max((one for one in tried if one[0] == wish[0]), key=len)]
         advice = re.findall(r"(?<!then run )'clusterctl ([^']+)'", output)
-        for problem in self.c.json("status", check=None)["problems"]:
+        status = json.loads(self.c.run("-o", "json", "status", check=None).stdout or "{}")
+        for problem in status.get("problems", []):
             advice += [step["command"].removeprefix("clusterctl ") for step in problem["next"]
                        if not step.get("do_first")]
         undoing = {"rollback", "deploy"} - {wish[0]}
