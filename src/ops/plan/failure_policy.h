@@ -20,30 +20,47 @@
 //   (1) --no-rollback: stop.  (2) --skip-unreachable: any.  (3) --skip-unreachable: skip, unless
 //   the host refuses the release or fails `check`.
 //
-// The column of hosts counts those that are lost during the plan. If more than max_unreachable
-// are unreachable before it, a deploy, rollback or restart is refused (exit 4) until it gets
-// --skip-unreachable, also in a recovery. Hosts that the plan does not change never count.
-// A drain has one plan for each service, and exits 5 if only some of them fail. A failover has one
-// for each instance, and then tries another host.
+// Before a plan, a failure changes no instance:
+// - More of its hosts than max_unreachable are unreachable: exit 4 until the command gets
+//   --skip-unreachable, also in a recovery and for `stop`. With it, they are skipped (exit 4).
+// - An *unfit* host answers, but fails the push or has a full disk (exit 2), or fails `check`
+//   (exit 3). If it is skipped, its instances stay as they are, outside the budget (exit 2).
+// - `pre_deploy` fails: exit 3. The registry has no quorum: exit 8.
 //
-// Within the budget, a failed instance is rolled back alone, and the command exits 2, or 4 for a
-// lost host. *Undo* rolls every batch back (exit 3), but keeps an instance that was down and serves
-// now, and the last that serves (exit 5). After Ctrl-C, it covers only the current batch, unless
-// the row says "all". *Stop* finishes the current batch, and keeps the earlier ones (exit 2, or 5
-// for --no-rollback). An *unfit* host answers, but fails the push or `check`, or has a full disk.
-// Its instances stay as they are, and are reported as failed (exit 2), outside the budget. A
-// *supervised* plan watches what it has started, waits for peers, and lets dependent services
-// object.
+// During a plan:
+// - Within the budget, a failed instance is rolled back alone, and the plan goes on. The version is
+//   recorded, and the command exits 2, or 4 if only hosts were lost. A restart has nothing to roll
+//   back to, so that instance stays down.
+// - *Undo* rolls every batch back, in all processes of an application (exit 3). It exits 5 if an
+//   old process that served does not come back, or if it keeps an instance: one that was down and
+//   serves now, the last that serves, or one on a lost host.
+// - *Stop* finishes the current batch, and keeps the earlier ones. It exits as within the budget,
+//   or 5 for --no-rollback.
+// - A host is *lost* once a step gets no answer from it. A shim that answers no ping gets one
+//   deadline, or 20 s in a recovery. A host that fails after its own batch ends no plan, and is
+//   only reported (exit 4). If the old process on a lost host still accepts connections and the
+//   leader does not call the host down, it is published again.
+// - A *supervised* plan fails an instance that it has started if that crashes before the plan ends.
+//   It is undone if a dependent service fails with the new endpoints. If `min_serving` cannot spare
+//   the next batch, it waits for `start_timeout`, and then stops (exit 5).
+// - Ctrl-C undoes the current batch, or more if the row says "all" (exit 130). After a kill or the
+//   loss of the quorum (exit 5), every process stays, and the same command continues the rollout.
 //
-// No plan leaves an instance withdrawn only because it cannot reach its host. If the old process
-// still accepts connections and the leader does not call the host down, it is published again.
-// A shim that answers no ping gets one deadline, or 20 s in a recovery, and then counts as lost.
+// After a plan, nothing is undone: a failed `post_deploy` exits 2, and a later crash is the shim's.
+//
+// `apply` and `drain` have one plan for each service. After a failure, `apply` begins no further
+// one, and a drain exits 5 if only some fail. `scale` and a failover try another host for an
+// instance that cannot start. `start` and `stop` try every instance (exit 2).
 //
 // A *recovery* is a rollback, a deploy while every instance has crashed or cannot start, or the
-// additions of `scale`. Stateful services, guests, jobs, canaries and --no-rollback have none.
+// additions of `scale`. Stateful services, guests, jobs, --canary-only and --no-rollback have none.
+// It replaces all instances that are down in its first batch, and publishes each once it is ready.
+// It stops the last instance that serves only if that is in a crash loop, or if the operator has
+// stopped or skipped all others.
 //
 // 1. It goes on past a lost host, and past a failure that has cost nothing: the instance did not
-//    serve before, or its old process is back.
+//    serve before, or its old process is back. It then exits 2, or 4 if it has only lost hosts that
+//    kDeploy may lose too.
 // 2. It goes on past one other failure if its target already serves. Otherwise, if instances are
 //    left to replace, it stops, and keeps what serves (exit 5).
 // 3. It is undone once the program has failed on two hosts, and on more hosts than it serves on.
@@ -59,6 +76,8 @@
 // 7. It takes the lock from the leader's repair, and from an earlier recovery that only watches.
 // 8. An instance that it has passed gets no clients once half of the instances, and `min_serving`,
 //    serve the target. The leader and `sync` keep trying to replace it.
+//
+// A plain `rollback` after a completed one changes nothing (exit 77).
 #pragma once
 
 #include <optional>
