@@ -6,6 +6,7 @@
 #include "model/plan/first_batch.h"
 #include "ops/plan/find_drift.h"
 #include "ops/plan/handovers.h"
+#include "ops/plan/ownership.h"
 #include "ops/plan/pre_stops.h"
 #include "ops/serving/availability.h"
 #include "ops/serving/instance_drain.h"
@@ -47,6 +48,16 @@ ServiceState stateBefore(const Snapshot& snapshot, const Intent& intent) {
   silent.insert(intent.other_hosts.begin(), intent.other_hosts.end());
   for (const auto& [host, error] : snapshot.failed) silent.insert(host);
   return stateOf(snapshot, silent);
+}
+
+// Whether all instances that serve are in a crash loop. A recovery need not keep one of those.
+bool servesOnlyBetweenCrashes(const Snapshot& snapshot, const ServiceState& before) {
+  std::set<InstanceId> looping;
+  for (const auto& [id, host] : placementOf(snapshot.service, snapshot.desired))
+    if (const protocol::InstanceStatus* status = snapshot.current(host, id.index);
+        status != nullptr && status->restarts > 1 && before.crashing.contains(id))
+      looping.insert(id);
+  return !before.serving.empty() && std::ranges::includes(looping, before.serving);
 }
 
 // Clients can also go to a peer that has lapsed, as long as it is published.
@@ -267,7 +278,8 @@ Plan planChange(const Snapshot& snapshot, const Intent& intent) {
   plan.heeds_lapses = heedsLapses(intent);
   plan.resumes = intent.resumes;
   if (runsPreStops(snapshot, intent)) plan.pre_stops = findPreStops(snapshot);
-  if (is_guarded) guardWaves(manifest, findServing(snapshot), plan);
+  if (is_guarded && !(intent.is_recovery && servesOnlyBetweenCrashes(snapshot, before)))
+    guardWaves(manifest, findServing(snapshot), plan);
   return plan;
 }
 
