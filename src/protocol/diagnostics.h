@@ -39,7 +39,7 @@ struct Core {
   bool is_report = false;  // a JVM's crash report, and no core
 };
 
-// Data frames with the file's bytes; reply Empty.
+// The file arrives in the data frames of sparse_file.h. The reply is Empty.
 struct CoreReadRequest {
   InstanceRef instance;
   std::string name;

@@ -16,6 +16,7 @@
 #include "model/core/utf8.h"
 #include "ops/artifacts/specs.h"
 #include "ops/queries/debug_files.h"
+#include "protocol/sparse_file.h"
 #include "release/release_store.h"
 
 namespace cctl::ops {
@@ -67,7 +68,7 @@ Result<std::string> download(HostConnection& host, const protocol::Core& core,
   PartFile file(path);
   CCTL_CHECK(file.open());
   const auto on_data = [&](const protocol::Frame& frame, ShimClient::Upload&) {
-    return writeAll(file.fd(), frame.payload);
+    return protocol::writeSparseFrame(file.fd(), frame.payload);
   };
   const protocol::CoreReadRequest request{{core.service, core.index}, core.name};
   CCTL_TRY([[maybe_unused]] const auto reply,

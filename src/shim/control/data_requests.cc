@@ -9,6 +9,7 @@
 #include "model/core/host_paths.h"
 #include "model/core/names.h"
 #include "protocol/events.h"
+#include "protocol/frame_compression.h"
 #include "shim/backup/replacement.h"
 #include "shim/container/layer_files.h"
 #include "shim/control/data_copies.h"
@@ -16,7 +17,6 @@
 #include "shim/control/without_guests.h"
 #include "shim/data/archive.h"
 #include "shim/data/disk_swap.h"
-#include "shim/data/frame_compression.h"
 #include "shim/data/own_account.h"
 #include "shim/data/volumes_mark.h"
 #include "shim/host.h"
@@ -125,7 +125,8 @@ class DataRead final : public DataTransfer {
     std::array<char, 2 * packed::kBlockSize> buffer;  // NOLINT(*-member-init)
     const ssize_t got =
         ::recv(socket_.get(), buffer.data(),
-               compressor_ ? std::min(buffer.size(), kMostBytesPerCompressedFrame) : buffer.size(),
+               compressor_ ? std::min(buffer.size(), protocol::kMostBytesPerCompressedFrame)
+                           : buffer.size(),
                MSG_DONTWAIT);
     if (got < 0 && (errno == EAGAIN || errno == EINTR)) return;
     if (got < 0) return responder_.error(failErrno(errno, "cannot read the archive").value());
@@ -149,7 +150,7 @@ class DataRead final : public DataTransfer {
   }
 
   const uint64_t observer_;
-  std::optional<FrameCompressor> compressor_;
+  std::optional<protocol::FrameCompressor> compressor_;
   std::optional<Result<std::string>> payload_;
 };
 
@@ -159,7 +160,8 @@ class DataWrite final : public DataTransfer {
       : DataTransfer(host, responder), is_compressed_(is_compressed) {}
 
   void onData(std::string_view bytes) override {
-    const Result<std::string> plain = is_compressed_ ? decompressFrame(bytes) : std::string();
+    const Result<std::string> plain =
+        is_compressed_ ? protocol::decompressFrame(bytes) : std::string();
     if (!plain) return responder_.error(plain.error());
     unsent_ += is_compressed_ ? std::string_view(*plain) : bytes;
     forward();

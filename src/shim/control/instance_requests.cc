@@ -5,6 +5,7 @@
 #include "protocol/listeners.h"
 #include "shim/container/processes.h"
 #include "shim/control/backup_requests.h"
+#include "shim/control/file_reads.h"
 #include "shim/control/heartbeat.h"
 #include "shim/control/log_file_requests.h"
 #include "shim/control/log_search.h"
@@ -182,7 +183,7 @@ KeptRequest onCores(const Parts& parts, const CoresRequest& request, const Respo
 KeptRequest onCoreRead(const Parts& parts, const CoreReadRequest& request,
                        const Responder& responder) {
   auto file = openCore(parts.host.root, request);
-  if (file) return beginFileRead(parts.host, std::move(*file), responder);
+  if (file) return beginSparseRead(parts.host.loop, std::move(*file), responder);
   responder.error(file.error());
   return nullptr;
 }

@@ -2,6 +2,7 @@
 
 #include "model/core/names.h"
 #include "protocol/file_list.h"
+#include "shim/control/file_reads.h"
 #include "shim/control/room_requests.h"
 #include "shim/control/staging_requests.h"
 #include "shim/control/streams.h"
@@ -71,9 +72,9 @@ KeptRequest onReleaseRead(const Parts& parts, const ReleaseReadRequest& request,
                           const Responder& responder) {
   if (const auto release = parts.host.store.share(request.service, request.version);
       release && request.path == kWholeRelease)
-    return beginFileRead(parts.host, Fd(), responder, eachFileOf(parts.host, release));
+    return beginFileRead(parts.host.loop, Fd(), responder, eachFileOf(parts.host, release));
   auto file = openReleaseFile(parts.host, request);
-  if (file) return beginFileRead(parts.host, std::move(*file), responder);
+  if (file) return beginFileRead(parts.host.loop, std::move(*file), responder);
   responder.error(file.error());
   return nullptr;
 }

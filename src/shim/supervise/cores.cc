@@ -415,50 +415,6 @@ class Cores final : public Request, public std::enable_shared_from_this<Cores> {
   Timer copy_timer_;
 };
 
-class FileRead final : public Request, public std::enable_shared_from_this<FileRead> {
- public:
-  FileRead(EventLoop& loop, Fd file, const Responder& responder, NextFile next)
-      : loop_(loop),
-        file_(std::move(file)),
-        next_(std::move(next)),
-        responder_(responder),
-        buffer_(protocol::kMaxDataPayload, '\0') {}
-
-  void wake() {
-    if (std::exchange(waking_, true)) return;
-    loop_.soon([weak = weak_from_this()] {
-      if (const auto alive = weak.lock()) alive->pump();
-    });
-  }
-
-  void onDrained() override { wake(); }
-
- private:
-  // A part in each turn: services that crash meanwhile are not to wait for a core of many GB.
-  void pump() {
-    waking_ = false;
-    if (responder_.congested()) return;  // onDrained goes on
-    const ssize_t got = file_ ? ::read(file_.get(), buffer_.data(), buffer_.size()) : 0;
-    if (got < 0) return responder_.error(failErrno(errno, "reading the file").value());
-    if (got == 0 && next_) {
-      Result<Fd> next = next_();
-      if (!next) return responder_.error(next.error());
-      file_ = std::move(*next);
-      if (file_) return wake();
-    }
-    if (got == 0) return responder_.reply(protocol::encodeReply(protocol::Empty{}));
-    responder_.data({buffer_.data(), static_cast<size_t>(got)});
-    wake();
-  }
-
-  EventLoop& loop_;
-  bool waking_ = false;
-  Fd file_;
-  NextFile next_;
-  Responder responder_;
-  std::string buffer_;
-};
-
 }  // namespace
 
 std::shared_ptr<Request> beginCores(Host& host, const protocol::CoresRequest& request,
@@ -468,13 +424,6 @@ std::shared_ptr<Request> beginCores(Host& host, const protocol::CoresRequest& re
     if (const auto alive = weak.lock()) alive->step();
   });
   return cores;
-}
-
-std::shared_ptr<Request> beginFileRead(Host& host, Fd file, const Responder& responder,
-                                       NextFile next) {
-  auto read = std::make_shared<FileRead>(host.loop, std::move(file), responder, std::move(next));
-  read->wake();
-  return read;
 }
 
 }  // namespace cctl::shim

@@ -85,12 +85,8 @@ std::vector<protocol::InstanceRef> withCoreDirs(const std::string& root,
 [[nodiscard]] Result<Fd> openCore(const std::string& root,
                                   const protocol::CoreReadRequest& request);
 
-// The requests `cores` and `core-read` (streams.h).
+// The request `cores`.
 std::shared_ptr<Request> beginCores(Host& host, const protocol::CoresRequest& request,
                                     const Responder& responder);
-// Sends `file`, if it is open, and then the files that `next` opens, until it returns a closed one.
-using NextFile = std::function<Result<Fd>()>;
-std::shared_ptr<Request> beginFileRead(Host& host, Fd file, const Responder& responder,
-                                       NextFile next = {});
 
 }  // namespace cctl::shim

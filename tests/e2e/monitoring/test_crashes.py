@@ -108,6 +108,17 @@ class CoreTest(CrashCase):
         done = self.service("shipped", {"bin/run": SLEEPS}, "workdir: release\n")
         self.assertRegex(done.stderr, "warning.*core: the kernel cannot write one to /opt/.*/shipped/1")
 
+    def test_a_core_is_fetched_without_its_holes(self):
+        self.service("idle", {"bin/run": self.compile(HANGS)})
+        self.await_output("idle", "up")
+        self.c.run("signal", "SEGV", "idle")
+        core = self.path("idle", "core", self.await_files("idle")[0]["name"])
+        counter = self.c.bed.live_root(1) / "sys/class/net/eth0/statistics/tx_bytes"
+        before = int(counter.read_text())
+        self.c.run("cores", "idle", "--fetch", self.c.directory)
+        self.assertLess(int(counter.read_text()) - before, core.stat().st_size / 10)
+        self.assertTrue(Path(self.c.directory, core.name).read_bytes() == core.read_bytes())
+
     def test_a_truncated_core_is_marked(self):
         self.service("small", {"bin/run": self.compile(HANGS)}, limit="64K")
         self.c.run("signal", "SEGV", "small")

@@ -1,8 +1,8 @@
-#include "shim/data/frame_compression.h"
+#include "protocol/frame_compression.h"
 
 #include <zlib.h>
 
-namespace cctl::shim {
+namespace cctl::protocol {
 namespace {
 
 constexpr char kPlainFrame = 'P';
@@ -41,4 +41,4 @@ Result<std::string> decompressFrame(std::string_view frame) {
   return bytes;
 }
 
-}  // namespace cctl::shim
+}  // namespace cctl::protocol

@@ -1,4 +1,4 @@
-// The data frames of a compressed copy (PROTOCOL.md, "Data directories"). It uses zlib, which the
+// The data frames that a shim compresses (PROTOCOL.md, "Data directories"). It uses zlib, which the
 // shim has for its logs; zstd's compressor would make every shim larger.
 #pragma once
 
@@ -7,7 +7,7 @@
 
 #include "base/result.h"
 
-namespace cctl::shim {
+namespace cctl::protocol {
 
 constexpr size_t kMostBytesPerCompressedFrame = 65'535;
 
@@ -21,4 +21,4 @@ class FrameCompressor {
 
 [[nodiscard]] Result<std::string> decompressFrame(std::string_view frame);
 
-}  // namespace cctl::shim
+}  // namespace cctl::protocol
