@@ -19,10 +19,8 @@ CCTL_DESCRIBE(RunRequest) {
   v.maybe("detached", m.detached), v("caller", m.caller);
   v.maybe("input", m.input), v.maybe("terminal", m.terminal), v.maybe("inside", m.inside);
 }
-CCTL_DESCRIBE(RunInputRequest) {
-  v("service", m.service), v("id", m.id), v.maybe("base64", m.base64), v.maybe("end", m.end);
-  v.maybe("size", m.size);
-}
+CCTL_DESCRIBE(RunInputRequest) { v("service", m.service), v("id", m.id); }
+CCTL_DESCRIBE(RunResizeRequest) { v("service", m.service), v("id", m.id), v("size", m.size); }
 CCTL_DESCRIBE(JobRunRequest) { v("instance", m.instance), v("caller", m.caller); }
 CCTL_DESCRIBE(JobRunReply) { v("started", m.started); }
 CCTL_DESCRIBE(RunAwaitRequest) { v("service", m.service), v("id", m.id); }
@@ -34,6 +32,7 @@ CCTL_DESCRIBE(RunResult) {
 CCTL_DEFINE_REQUEST(RunRequest, "run")
 CCTL_DEFINE_REQUEST(RunAwaitRequest, "run-await")
 CCTL_DEFINE_REQUEST(RunInputRequest, "run-input")
+CCTL_DEFINE_REQUEST(RunResizeRequest, "run-resize")
 CCTL_DEFINE_REQUEST(JobRunRequest, "job-run")
 CCTL_DEFINE_REPLY(JobRunReply)
 CCTL_DEFINE_REPLY(RunResult)

@@ -42,7 +42,7 @@ struct RunRequest {
   bool detached = false;
   Caller caller;
   // Only for a run that is not detached. Its first data frame then has no bytes, and says that it
-  // takes RunInputRequests. A terminal also has all of its output.
+  // takes a RunInputRequest. A terminal also has all of its output.
   bool input = false;
   std::optional<RunTerminal> terminal{};
   // The command joins the running process of `spec.generation`, and has that generation's settings
@@ -50,14 +50,22 @@ struct RunRequest {
   bool inside = false;
 };
 
-// The reply, Empty, comes once the command can read the bytes. Send one at a time. kNotFound if the
-// run has ended or has closed its input.
+// Sends a run its input, in data frames. Each empty item from the shim allows kRunInputCredit more
+// bytes. So the connection never waits for a command that does not read, and a cancel gets through.
+// Only an end frame ends the input: without it, the command is stopped before it sees an end.
+// The reply, Empty, comes once the command can read all. kNotFound if the run has ended or has
+// closed its input.
 struct RunInputRequest {
   std::string service;
   std::string id;
-  std::string base64{};
-  bool end = false;  // without this, the command is stopped before it sees an end of its input
-  std::optional<TerminalSize> size{};
+};
+constexpr size_t kRunInputCredit = 512U << 10U;
+
+// Resizes a run's terminal. The reply is Empty, or kNotFound if the run has ended.
+struct RunResizeRequest {
+  std::string service;
+  std::string id;
+  TerminalSize size;
 };
 
 // Starts a run of a scheduled job at once. The instance's status has the result.
@@ -90,6 +98,7 @@ struct RunResult {
 CCTL_DECLARE_REQUEST(RunRequest);
 CCTL_DECLARE_REQUEST(RunAwaitRequest);
 CCTL_DECLARE_REQUEST(RunInputRequest);
+CCTL_DECLARE_REQUEST(RunResizeRequest);
 CCTL_DECLARE_REQUEST(JobRunRequest);
 CCTL_DECLARE_REPLY(JobRunReply);
 CCTL_DECLARE_REPLY(RunResult);

@@ -1,22 +1,61 @@
 #include "ops/runs/run_input.h"
 
-#include "base/base64.h"
+#include <string_view>
 
 namespace cctl::ops {
 namespace {
 
+// Sends the input as far as the shim has allowed it.
+class CreditedInput {
+ public:
+  CreditedInput(RunInput& input, ShimClient& shim, const protocol::RunRequest& run,
+                const CancelToken& stop)
+      : input_(input), shim_(shim), run_(run), stop_(stop) {}
+
+  Result<void> spendCredit(ShimClient::Upload& upload) {
+    for (size_t credit = protocol::kRunInputCredit; credit > 0 && !has_ended_;) {
+      if (unsent_.empty()) CCTL_CHECK(readPart());
+      const std::string_view bytes = unsent_.substr(0, credit);
+      CCTL_CHECK(upload.data(bytes));
+      unsent_.remove_prefix(bytes.size());
+      credit -= bytes.size();
+      has_ended_ = part_.is_end && unsent_.empty();
+      if (has_ended_) return upload.end();
+    }
+    return {};
+  }
+
+ private:
+  Result<void> readPart() {
+    CCTL_TRY(part_, input_.next(stop_));
+    unsent_ = part_.bytes;
+    if (part_.size)
+      CCTL_CHECK(shim_.call<protocol::Empty>(
+          protocol::RunResizeRequest{run_.spec.service, run_.id, *part_.size}, Deadline::never(),
+          &stop_));
+    return {};
+  }
+
+  RunInput& input_;
+  ShimClient& shim_;
+  const protocol::RunRequest& run_;
+  const CancelToken& stop_;
+  RunInput::Part part_;
+  std::string_view unsent_;  // of part_
+  bool has_ended_ = false;
+};
+
 Result<void> forwardInput(RunInput& input, ShimClient& shim, const protocol::RunRequest& run,
                           const CancelToken& stop) {
-  for (;;) {
-    CCTL_TRY(const RunInput::Part part, input.next(stop));
-    const auto sent = shim.call<protocol::Empty>(
-        protocol::RunInputRequest{run.spec.service, run.id, base64Encode(part.bytes), part.is_end,
-                                  part.size},
-        Deadline::never(), &stop);
-    // The command has ended, or reads no more.
-    if (!sent && sent.error().code == Code::kNotFound) return {};
-    if (!sent || part.is_end) return sent.map([](const auto&) {});
-  }
+  CreditedInput credited(input, shim, run, stop);
+  const auto sent = shim.call<protocol::Empty>(
+      protocol::RunInputRequest{run.spec.service, run.id}, Deadline::never(), &stop,
+      [&](const protocol::Frame&, ShimClient::Upload& upload) {
+        return credited.spendCredit(upload);
+      });
+  // kNotFound: the command has ended, or reads no more.
+  if (sent || sent.error().code == Code::kNotFound) return {};
+  return fail(sent.error());
 }
 
 }  // namespace

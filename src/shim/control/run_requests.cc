@@ -6,7 +6,6 @@
 #include <array>
 #include <list>
 
-#include "base/base64.h"
 #include "model/core/names.h"
 #include "shim/control/heartbeat.h"
 #include "shim/decide/forwarded_links.h"
@@ -30,7 +29,7 @@ constexpr size_t kRunChunk = 64u << 10;
 constexpr size_t kMaxPipedAfterEnd = 2u << 20;
 
 // Sends a run's output and then its result.
-class RunStream final : public Request {
+class RunStream final : public Request, public std::enable_shared_from_this<RunStream> {
  public:
   RunStream(const Parts& parts, Runs& runs, Links& links, std::list<TaskLog>& task_logs,
             const Responder& responder)
@@ -49,18 +48,22 @@ class RunStream final : public Request {
     pumpAfter(Millis(0));
   }
 
-  KeptRequest takeInput(const protocol::RunInputRequest& request, const Responder& responder) {
-    std::optional<std::string> bytes = base64Decode(request.base64);
-    if (!bytes) return reject(responder, {Code::kBadInput, "the input is not base64"});
+  KeptRequest take(const protocol::RunInputRequest& /*request*/, const Responder& responder) {
     if (!handle_.input) return reject(responder, {Code::kNotFound, "the run takes no input"});
-    if (request.size) resizeTerminal(handle_.input, *request.size);
-    // It has its own descriptor, so the input ends only after these bytes.
-    KeptRequest write =
-        beginInputWrite(parts_.host.loop, handle_.input, std::move(*bytes), responder);
-    if (request.end) handle_.endInput();
-    idle_delay_ = Millis(0);  // for a quick echo
-    pumpAfter(Millis(1));
-    return write;
+    const auto on_write = [weak = weak_from_this()] {
+      if (const auto self = weak.lock()) self->expectEcho();
+    };
+    const auto on_end = [weak = weak_from_this()] {
+      if (const auto self = weak.lock()) self->handle_.endInput();
+    };
+    return beginInputWrite(parts_.host.loop, handle_.input, {on_write, on_end}, responder);
+  }
+
+  KeptRequest take(const protocol::RunResizeRequest& request, const Responder& responder) {
+    if (handle_.input) resizeTerminal(handle_.input, request.size);
+    expectEcho();
+    responder.reply(protocol::encodeReply(protocol::Empty{}));
+    return nullptr;
   }
 
   // Verifies the release, writes and links the run's files, starts it, and follows it.
@@ -186,6 +189,11 @@ class RunStream final : public Request {
           [&supervisor = parts_.supervisor, ref] { return supervisor.logOf(ref); });
   }
 
+  // A stream of input must not put off the timer again and again.
+  void expectEcho() {
+    if (std::exchange(idle_delay_, Millis(0)) > Millis(1)) pumpAfter(Millis(1));
+  }
+
   void pumpAfter(Millis delay) {
     timer_ = parts_.host.loop.after(delay, [this] { pump(); });
   }
@@ -239,13 +247,14 @@ void addRunRequests(Router& router, const Parts& parts, Runs& runs, Links& links
   using RunKey = std::pair<std::string, std::string>;
   const auto with_input = std::make_shared<std::map<RunKey, std::weak_ptr<RunStream>>>();
   const auto task_logs = std::make_shared<std::list<TaskLog>>();
-  router.add<protocol::RunInputRequest>(
-      [with_input](const protocol::RunInputRequest& request, const Responder& responder) {
-        const auto found = with_input->find({request.service, request.id});
-        const auto stream = found == with_input->end() ? nullptr : found->second.lock();
-        return stream ? stream->takeInput(request, responder)
-                      : reject(responder, {Code::kNotFound, "the run has ended"});
-      });
+  const auto pass_to_run = [with_input](const auto& request, const Responder& responder) {
+    const auto found = with_input->find({request.service, request.id});
+    const auto stream = found == with_input->end() ? nullptr : found->second.lock();
+    return stream ? stream->take(request, responder)
+                  : reject(responder, {Code::kNotFound, "the run has ended"});
+  };
+  router.add<protocol::RunInputRequest>(pass_to_run);
+  router.add<protocol::RunResizeRequest>(pass_to_run);
   router.add<protocol::JobRunRequest>(
       [&](const protocol::JobRunRequest& request, const Responder& responder) {
         answer<protocol::JobRunReply>(responder)(

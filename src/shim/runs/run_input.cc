@@ -7,6 +7,9 @@
 
 #include <array>
 #include <cerrno>
+#include <deque>
+#include <string>
+#include <utility>
 
 #include "base/file.h"
 
@@ -20,33 +23,76 @@ Result<InputEnds> handOver(InputEnds ends, const std::optional<User>& user) {
   return ends;
 }
 
+// Queues what the command has not read yet. The credits bound that queue.
 class InputWrite final : public Request {
  public:
-  InputWrite(EventLoop& loop, const Fd& input, std::string bytes, Responder responder)
-      : input_(::fcntl(input.get(), F_DUPFD_CLOEXEC, 0)),
-        bytes_(std::move(bytes)),
+  InputWrite(EventLoop& loop, const Fd& input, InputCallbacks callbacks, Responder responder)
+      : loop_(loop),
+        input_(::fcntl(input.get(), F_DUPFD_CLOEXEC, 0)),
+        callbacks_(std::move(callbacks)),
         responder_(std::move(responder)) {
     if (input_)
-      watch_ = loop.watch(input_.get(), EPOLLOUT, [this](uint32_t events) { writeSome(events); });
+      grantCredits();
     else
       responder_.error({Code::kError, "the shim has too many open files"});
   }
 
- private:
-  void writeSome(uint32_t events) {
-    const ssize_t put = ::write(input_.get(), bytes_.data() + done_, bytes_.size() - done_);
-    if (put > 0) done_ += static_cast<size_t>(put);
-    const bool is_closed = (events & (EPOLLHUP | EPOLLERR)) != 0 || (put < 0 && errno != EAGAIN);
-    if (done_ < bytes_.size() && !is_closed) return;
-    watch_ = {};
-    if (done_ == bytes_.size()) return responder_.reply(protocol::encodeReply(protocol::Empty{}));
-    responder_.error({Code::kNotFound, "the command has closed its input"});
+  void onData(std::string_view bytes) override {
+    if (has_ended_ || bytes.size() > credit_)
+      return responder_.error({Code::kCorrupt, "more input than the shim has allowed"});
+    credit_ -= bytes.size();
+    queued_ += bytes.size();
+    if (!bytes.empty()) queue_.emplace_back(bytes);
+    if (!watch_) writeQueue(0);
   }
 
-  const Fd input_;  // its own, because the run may end first
-  const std::string bytes_;
+  // This request has its own descriptor, so the command sees the end only after the queue.
+  void onEnd() override {
+    has_ended_ = true;
+    callbacks_.on_end();
+    if (!watch_) writeQueue(0);
+  }
+
+ private:
+  void grantCredits() {
+    constexpr size_t kWindow = 4 * protocol::kRunInputCredit;
+    for (; !has_ended_ && queued_ + credit_ + protocol::kRunInputCredit <= kWindow;
+         credit_ += protocol::kRunInputCredit)
+      responder_.item(protocol::encodeReply(protocol::Empty{}));
+  }
+
+  void writeQueue(uint32_t events) {
+    bool is_closed = (events & (EPOLLHUP | EPOLLERR)) != 0;
+    while (!queue_.empty()) {
+      const std::string_view rest = std::string_view(queue_.front()).substr(written_);
+      const ssize_t put = ::write(input_.get(), rest.data(), rest.size());
+      if (put < 0 && errno != EAGAIN) is_closed = true;
+      if (put <= 0) break;
+      written_ += static_cast<size_t>(put);
+      if (written_ < queue_.front().size()) break;
+      queued_ -= std::exchange(written_, 0);
+      queue_.pop_front();
+    }
+    callbacks_.on_write();
+    if (queue_.empty() || is_closed)
+      watch_.reset();
+    else if (!watch_)
+      watch_ = loop_.watch(input_.get(), EPOLLOUT, [this](uint32_t ready) { writeQueue(ready); });
+    if (queue_.empty() && has_ended_)
+      return responder_.reply(protocol::encodeReply(protocol::Empty{}));
+    if (is_closed) return responder_.error({Code::kNotFound, "the command has closed its input"});
+    grantCredits();
+  }
+
+  EventLoop& loop_;
+  const Fd input_;
+  const InputCallbacks callbacks_;
   const Responder responder_;
-  size_t done_ = 0;
+  std::deque<std::string> queue_;
+  size_t written_ = 0;  // of the first string in the queue
+  size_t queued_ = 0;   // bytes
+  size_t credit_ = 0;   // bytes that the client may still send
+  bool has_ended_ = false;
   Watch watch_;
 };
 
@@ -55,6 +101,7 @@ class InputWrite final : public Request {
 Result<InputEnds> openInputPipe(const std::optional<User>& user) {
   std::array<int, 2> ends{};
   if (::pipe2(ends.data(), O_CLOEXEC) != 0) return failErrno(errno, "pipe");
+  ::fcntl(ends[1], F_SETPIPE_SZ, 1 << 20);  // fewer wake-ups; the default size works too
   return handOver({Fd(ends[1]), Fd(ends[0])}, user);
 }
 
@@ -75,9 +122,9 @@ void resizeTerminal(const Fd& terminal, const protocol::TerminalSize& size) {
   ::ioctl(terminal.get(), TIOCSWINSZ, &window);
 }
 
-std::shared_ptr<Request> beginInputWrite(EventLoop& loop, const Fd& input, std::string bytes,
+std::shared_ptr<Request> beginInputWrite(EventLoop& loop, const Fd& input, InputCallbacks callbacks,
                                          const Responder& responder) {
-  return std::make_shared<InputWrite>(loop, input, std::move(bytes), responder);
+  return std::make_shared<InputWrite>(loop, input, std::move(callbacks), responder);
 }
 
 }  // namespace cctl::shim

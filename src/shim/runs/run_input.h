@@ -1,6 +1,7 @@
 // The standard input of a one-off run: a pipe, or a terminal that also has its output.
 #pragma once
 
+#include <functional>
 #include <memory>
 #include <optional>
 
@@ -21,8 +22,12 @@ struct InputEnds {
                                              const std::optional<User>& user);
 void resizeTerminal(const Fd& terminal, const protocol::TerminalSize& size);
 
-// Writes `bytes`, and then replies. It waits for as long as the command does not read.
-std::shared_ptr<Request> beginInputWrite(EventLoop& loop, const Fd& input, std::string bytes,
+struct InputCallbacks {
+  std::function<void()> on_write;  // the command may have got bytes
+  std::function<void()> on_end;    // the client has sent all
+};
+// Answers a protocol::RunInputRequest. It waits for as long as the command does not read.
+std::shared_ptr<Request> beginInputWrite(EventLoop& loop, const Fd& input, InputCallbacks callbacks,
                                          const Responder& responder);
 
 }  // namespace cctl::shim

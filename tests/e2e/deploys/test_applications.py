@@ -178,6 +178,21 @@ class Console(SharedCluster):
         self.assertEqual(out, b"(secret) db://(secret)@host\n")
         self.assertIn(b"pass it with --stdin", err)
 
+    def test_input_is_not_encoded(self):
+        dump = os.urandom(6 << 20)
+        counter = self.c.bed.live_root(1) / "sys/class/net/eth0/statistics/rx_bytes"
+        before = int(counter.read_text())
+        self.assertEqual(int(self.piped(dump, "--stdin", "db", "--", "wc", "-c")[0]), len(dump))
+        self.assertLess(int(counter.read_text()) - before, 1.2 * len(dump))
+
+    def test_a_command_that_reads_nothing_of_an_endless_input_can_be_interrupted(self):
+        with open("/dev/zero", "rb") as endless:
+            process = self.start("--stdin", "db", "--", "sh", "-c", "head -c 3000000 | wc -c; exec sleep 8765",
+                                 stdin=endless, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL)
+        self.assertEqual(process.stdout.readline(), b"3000000\n")
+        process.terminate()
+        wait_for(lambda: not self.c.processes(1, "sleep 876[5]"), what="the end of the command")
+
     def test_the_history_masks_a_secret_in_the_command(self):
         self.c.run("run", "db", "--", "true", "marker", SECRET)
         self.assertRegex(self.c.json("history", "db")["entries"][-1]["command"], r"marker '?\(secret\)'?$")
