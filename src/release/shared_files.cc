@@ -8,6 +8,7 @@
 #include <array>
 #include <cstring>
 #include <filesystem>
+#include <optional>
 
 #include "base/digest.h"
 #include "base/file.h"
@@ -17,21 +18,20 @@ namespace cctl::release {
 
 namespace {
 
-// Whether both have the content of `file`. Comparing costs less than a second checksum.
-bool areBothCopiesOf(const FileEntry& file, int one, int other, const CancelToken* cancel) {
+// Whether both have the same `size` bytes. Comparing costs less than a checksum. `sha` may be null.
+bool haveSameBytes(int one, int other, uint64_t size, Sha256* sha, const CancelToken* cancel) {
   std::array<std::array<char, 32U << 10U>, 2> blocks;
-  Sha256 sha;
-  for (uint64_t left = file.size; left > 0;) {
-    const size_t size = std::min<uint64_t>(left, blocks[0].size());
+  for (uint64_t left = size; left > 0;) {
+    const size_t part = std::min<uint64_t>(left, blocks[0].size());
     if ((cancel != nullptr && cancel->cancelled()) ||
-        ::read(one, blocks[0].data(), size) != static_cast<ssize_t>(size) ||
-        ::read(other, blocks[1].data(), size) != static_cast<ssize_t>(size) ||
-        std::memcmp(blocks[0].data(), blocks[1].data(), size) != 0)
+        ::read(one, blocks[0].data(), part) != static_cast<ssize_t>(part) ||
+        ::read(other, blocks[1].data(), part) != static_cast<ssize_t>(part) ||
+        std::memcmp(blocks[0].data(), blocks[1].data(), part) != 0)
       return false;
-    sha.update({blocks[0].data(), size});
-    left -= size;
+    if (sha != nullptr) sha->update({blocks[0].data(), part});
+    left -= part;
   }
-  return sha.hex() == file.sha256;
+  return true;
 }
 
 int64_t inNanoseconds(const timespec& time) { return time.tv_sec * 1'000'000'000 + time.tv_nsec; }
@@ -69,6 +69,11 @@ const FileEntry* PreviousVersion::findAlike(const FileEntry& file) const {
   return is_alike ? &*own : nullptr;
 }
 
+// Making or removing a link changes the ctime too.
+bool PreviousVersion::isUntouched(const struct stat& file) const {
+  return inNanoseconds(file.st_mtim) < completed_ && inNanoseconds(file.st_ctim) <= last_linked_;
+}
+
 Result<ReadFile> PreviousVersion::linkOrCopy(const SourceFile& file, const std::string& destination,
                                              const CancelToken* cancel) const {
   const FileEntry* own = findAlike(file.entry);
@@ -82,8 +87,11 @@ Result<ReadFile> PreviousVersion::linkOrCopy(const SourceFile& file, const std::
                         info.st_mode == (S_IFREG | own->mode) &&
                         info.st_size == file.identity.size &&
                         (info.st_dev != file.identity.device || info.st_ino != file.identity.inode);
-  if (!may_link || !areBothCopiesOf(*own, source.get(), stored.get(), cancel) ||
-      ::link(path.c_str(), destination.c_str()) != 0)
+  std::optional<Sha256> sha;
+  if (!isUntouched(info)) sha.emplace();
+  if (!may_link ||
+      !haveSameBytes(source.get(), stored.get(), own->size, sha ? &*sha : nullptr, cancel) ||
+      (sha && sha->hex() != own->sha256) || ::link(path.c_str(), destination.c_str()) != 0)
     return readSource(file, destination, cancel);
   // The version may have been removed and added again meanwhile.
   if (struct stat linked{};
@@ -108,9 +116,7 @@ bool PreviousVersion::reuse(const FileEntry& file, const std::string& destinatio
   if (::lstat(path.c_str(), &info) != 0 || !S_ISREG(info.st_mode)) return false;
   const bool is_linked =
       info.st_mode == (S_IFREG | file.mode) && ::link(path.c_str(), destination.c_str()) == 0;
-  // Making or removing a link changes the ctime too.
-  if (is_linked && static_cast<uint64_t>(info.st_size) == file.size &&
-      inNanoseconds(info.st_mtim) < completed_ && inNanoseconds(info.st_ctim) <= last_linked_)
+  if (is_linked && static_cast<uint64_t>(info.st_size) == file.size && isUntouched(info))
     return true;
   std::error_code error;
   const bool is_made = is_linked || (std::filesystem::copy_file(path, destination, error) &&

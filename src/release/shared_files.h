@@ -1,6 +1,8 @@
 // Reuses the files that a new version has in common with one in a store.
 #pragma once
 
+#include <sys/stat.h>
+
 #include <string>
 #include <vector>
 
@@ -25,6 +27,7 @@ class PreviousVersion {
   PreviousVersion(const ReleaseStore& store, const ServiceName& service);
 
   // As readSource(), but `destination` becomes a hard link to this version's file if that is equal.
+  // It compares their bytes, and hashes them only if the stored file's times show a change.
   [[nodiscard]] Result<ReadFile> linkOrCopy(const SourceFile& file, const std::string& destination,
                                             const CancelToken* cancel) const;
 
@@ -37,6 +40,8 @@ class PreviousVersion {
  private:
   // The regular file with the same path, mode and size; else null.
   const FileEntry* findAlike(const FileEntry& file) const;
+  // Whether the times of one of its files show no change since the version was added.
+  bool isUntouched(const struct stat& file) const;
 
   std::string directory_;
   std::vector<FileEntry> files_;

@@ -1,5 +1,5 @@
-// An installed release whose files have not changed since they were hashed. The next version of an
-// image, and the other processes of an application, link them without reading them.
+// An installed release whose files have not changed since they were hashed. The next version,
+// and the other processes of an application, link them without reading them.
 #pragma once
 
 #include <memory>

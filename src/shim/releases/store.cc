@@ -120,7 +120,8 @@ void Incoming::chooseSources() {
       sharing_, [this](const auto& other) { return other->service != manifest_.service; });
   const bool follows_process = !is_image && process != sharing_.end();
   if (follows_process) std::iter_swap(sharing_.begin(), process);
-  const auto base = follows_process ? sharing_.front() : store_.findIntactImage(manifest_.service);
+  const auto base =
+      follows_process ? sharing_.front() : store_.findIntactRelease(manifest_.service);
   if (std::ranges::count(sharing_, base) > 0) base_.emplace(base, store_.dirOf(*base));
 }
 
@@ -471,7 +472,7 @@ Store::Store(std::string root, const Clock& clock, Background* remover)
 // If the child process fails, the next start of the shim removes the rest.
 Result<void> Store::removeFiles(const ReleaseManifest& release, const std::string& dir) {
   if (remover_ == nullptr || !release.hasManyFiles()) return removeTree(dir);
-  const auto heir = release.isImage() ? findIntactImage(release.service) : nullptr;
+  const auto heir = release.share ? findIntactRelease(release.service) : nullptr;
   if (!heir) {
     remover_->begin([dir] { return removeTree(dir).has_value(); });
     return {};
@@ -480,10 +481,10 @@ Result<void> Store::removeFiles(const ReleaseManifest& release, const std::strin
   const SharedNumber renewed = makeSharedNumber();
   remover_->begin(
       [this, dir, heir, renewed] {
-        IntactRelease image(heir, dirOf(*heir));
-        image.survey(SIZE_MAX);
+        IntactRelease intact(heir, dirOf(*heir));
+        intact.survey(SIZE_MAX);
         if (!removeTree(dir)) return false;
-        *renewed = image.renewedFingerprint();
+        *renewed = intact.renewedFingerprint();
         return true;
       },
       [copy = heir->copy, renewed](bool /*removed*/) {
@@ -492,10 +493,10 @@ Result<void> Store::removeFiles(const ReleaseManifest& release, const std::strin
   return {};
 }
 
-std::shared_ptr<const ReleaseManifest> Store::findIntactImage(const std::string& service) const {
+std::shared_ptr<const ReleaseManifest> Store::findIntactRelease(const std::string& service) const {
   std::shared_ptr<const ReleaseManifest> newest;
   for (const auto& [key, one] : releases_)
-    if (key.first == service && one->isImage() && one->copy->intact_fingerprint != 0 &&
+    if (key.first == service && one->copy->intact_fingerprint != 0 &&
         (!newest || installedAt(*one) >= installedAt(*newest)))
       newest = one;
   return newest;

@@ -181,8 +181,8 @@ class Store {
   friend class Incoming;
   using Key = std::pair<std::string, std::string>;
 
-  // The service's newest image that has a fingerprint; else null.
-  std::shared_ptr<const ReleaseManifest> findIntactImage(const std::string& service) const;
+  // The service's newest release that has a fingerprint; else null.
+  std::shared_ptr<const ReleaseManifest> findIntactRelease(const std::string& service) const;
   bool hasSameInodes(const ReleaseManifest& one, const ReleaseManifest& other) const;
   // Lists a release that is in place.
   void add(ReleaseManifest manifest);

@@ -31,6 +31,21 @@ class NeedlessWork(SharedCluster):
         self.assertEqual({name: (top / name).read_text() for name in {**common, **second}}, {**common, **second})
         self.assertFalse((top / "gone").exists())
 
+    def test_a_host_does_not_read_the_unchanged_files_of_a_directory(self):
+        def bytes_read():
+            return sum(int((self.c.bed.live_root(1) / f"proc/{pid}/io").read_text().split()[1])
+                       for pid in self.c.shim_pids(1))
+
+        self.service("linked")
+        self.c.append("services/linked.yaml", "user: nobody\n")
+        common = {f"lib/{number}": os.urandom(50_000) for number in range(300)}
+        for version in "12":
+            self.c.release("linked", version, {**common, "version": version})
+        self.c.run("release", "push", "linked", "1")
+        before = bytes_read()
+        self.c.run("release", "push", "linked", "2")
+        self.assertLess(bytes_read() - before, sum(map(len, common.values())) / 2)
+
     def test_silent_damage_is_found_when_the_file_is_sent_or_verified(self):
         def damage(version):
             path = Path(self.c.directory, "releases/rot", version, "files/text")
