@@ -76,8 +76,12 @@ Result<void> pushRelease(GroupRun& run, const WantedService& wanted, const Seen&
   Staging staging = stagingOf(wanted, placement, spec);
   staging.verified = again;
   CCTL_CHECK(stageRelease(operation, staging, targets));
-  if (!again && !wanted.isMove() && !intent.instances.empty())
+  if (again || wanted.isMove() || intent.instances.empty()) return {};
+  // If every placed host is skipped, some other host must have the release before the commit.
+  if (targets.empty())
     stageOnStandbys(operation, {*wanted.release, wanted.manifest(), spec}, targets, intent.skipped);
+  else if (wanted.manifest().failover)
+    run.standbys.add({*wanted.release, wanted.manifest(), spec, targets, intent.skipped});
   return {};
 }
 
@@ -504,13 +508,22 @@ Result<Changed> pushThenLock(GroupRun& run) {
       run.operation.runtime().rules().gives_up_on_hung_hosts && isStatelessRollback(run);
   const auto pings = watchForHungHosts(run.operation, [hurries] { return hurries; });
   CCTL_TRY(const ChangeRequest request, prepareBeforeLock(run));
-  return runTransaction(run.operation, request, [&](Change& change) -> Result<ChangeEnd> {
+  const auto work = [&](Change& change) -> Result<ChangeEnd> {
     const Result<void> changed = changeUnderLock(run, change);
     CCTL_CHECK(checkNotRolledBack(run, change));
     if (!changed) return fail(noteRefusal(run, change, changed.error()));
     for (const DeployOutcome& one : run.outcomes) change.finish(one.service, one.end());
     return ChangeEnd();
+  };
+  const auto is_rolled_back = [](const DeployOutcome& one) {
+    return one.error && one.error->code == Code::kRolledBack;
+  };
+  Result<Changed> changed;
+  run.standbys.runBeside(run.operation, [&] {
+    changed = runTransaction(run.operation, request, work);
+    return !std::ranges::all_of(run.outcomes, is_rolled_back);
   });
+  return changed;
 }
 
 // A removal comes before a rollout only if it must free a fixed port for it.

@@ -1,6 +1,7 @@
 // Carries out one group of services, in one transaction.
 #pragma once
 
+#include "ops/artifacts/standby_copies.h"
 #include "ops/change/origin.h"
 #include "ops/change/outcome.h"
 #include "ops/engine/evidence.h"
@@ -22,6 +23,7 @@ struct GroupRun {
   bool has_acted = false;                  // it has passed all checks
   std::map<ServiceName, std::vector<HostConnection*>> staged{};  // the hosts that have each release
   std::map<ServiceName, SpecEdit> edits{};
+  StandbyCopies standbys{};
 };
 
 // After an error of either, no instance was changed. What goes wrong later is in the outcomes.

@@ -111,6 +111,24 @@ class StagingTest(SharedCluster):
             self.assertTrue(self.installed(host, "spare", "1").exists())
             self.assertEqual(len(os.listdir(self.installed(host, "spare", "specs", ""))), 1)
 
+    def test_a_rollout_does_not_wait_for_its_spare_hosts(self):
+        self.service("beside", place="{group: all, count: 1}")
+        self.c.append("services/beside.yaml", "failover: true\n")
+        self.release("beside", "1")
+        self.c.run("deploy", "beside", "1")
+        placed = int(self.c.instances("beside")["beside/0"]["host"][-1])
+        # The placed host has the data already. At this limit, the spare host's copy takes an hour.
+        self.release("beside", "2", os.urandom(4 << 20))
+        self.c.run("release", "push", "beside", "2", "--limit", f"host{placed}")
+        with self.c.start("--bwlimit", "1K", "deploy", "beside", "2") as deploy:
+            try:
+                wait_for(lambda: [one["version"] for one in self.c.endpoints("beside")] == ["2"], what="the rollout")
+                self.assertIsNone(deploy.poll())
+            finally:
+                deploy.kill()
+        self.c.run("deploy", "beside", "2", "--wait", "5m")
+        self.assertTrue(self.installed(3 - placed, "beside", "2").exists())
+
     def test_a_slow_link_gets_compressed_files_and_then_one_patch_for_all_hosts(self):
         self.service("slow", place="{hosts: [host1, host2]}")
         for size in variants(1 << 20, 20 << 20):
