@@ -30,7 +30,10 @@ CCTL_DESCRIBE(ReleaseRemoveRequest) {
 }
 CCTL_DESCRIBE(LinkTestRequest) {}
 CCTL_DESCRIBE(LinkTestReply) { v("bytes", m.bytes), v("micros", m.micros); }
-CCTL_DESCRIBE(PackPutRequest) { v("service", m.service), v("id", m.id), v("size", m.size); }
+CCTL_DESCRIBE(PackPutRequest) {
+  v("service", m.service), v("id", m.id), v("size", m.size), v.maybe("keep", m.keep);
+}
+CCTL_DESCRIBE(PackReadRequest) { v("service", m.service), v("id", m.id); }
 CCTL_DESCRIBE(PackOffset) { v("offset", m.offset); }
 
 CCTL_DEFINE_REQUEST(HostFactsRequest, "host-facts")
@@ -39,6 +42,7 @@ CCTL_DEFINE_REQUEST(UnstagedRequest, "unstaged")
 CCTL_DEFINE_REQUEST(ReleaseRemoveRequest, "release-remove")
 CCTL_DEFINE_REQUEST(LinkTestRequest, "link-test")
 CCTL_DEFINE_REQUEST(PackPutRequest, "pack-put")
+CCTL_DEFINE_REQUEST(PackReadRequest, "pack-read")
 CCTL_DEFINE_REPLY(HostFactsReply)
 CCTL_DEFINE_REPLY(OfferReply)
 CCTL_DEFINE_REPLY(UnstagedReply)

@@ -89,9 +89,16 @@ struct PackPutRequest {
   std::string service{};
   std::string id{};  // 64 hex digits; equal ids mean equal bytes
   uint64_t size = 0;
+  bool keep = false;  // for a PackReadRequest in the next minutes, also once it is installed
 };
 struct PackOffset {
   uint64_t offset = 0;  // bytes that an interrupted upload has delivered
+};
+
+// Sends a kept pack in data frames. The reply is Empty, or kNotFound.
+struct PackReadRequest {
+  std::string service{};
+  std::string id{};
 };
 
 CCTL_DECLARE_REQUEST(HostFactsRequest);
@@ -100,6 +107,7 @@ CCTL_DECLARE_REQUEST(UnstagedRequest);
 CCTL_DECLARE_REQUEST(ReleaseRemoveRequest);
 CCTL_DECLARE_REQUEST(LinkTestRequest);
 CCTL_DECLARE_REQUEST(PackPutRequest);
+CCTL_DECLARE_REQUEST(PackReadRequest);
 CCTL_DECLARE_REPLY(HostFactsReply);
 CCTL_DECLARE_REPLY(OfferReply);
 CCTL_DECLARE_REPLY(UnstagedReply);

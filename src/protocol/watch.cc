@@ -24,10 +24,13 @@ CCTL_DESCRIBE(HostSample) {
   v("disk_used", m.disk_used), v("disk_total", m.disk_total), v.maybe("disks", m.disks);
   v.maybe("faults", m.faults);
 }
+CCTL_DESCRIBE(KeptPack) {
+  v("id", m.id), v("size", m.size), v.maybe("base_version", m.base_version);
+}
 CCTL_DESCRIBE(ReleaseCopy) {
   v("id", m.id), v("service", m.service), v("version", m.version), v("digest", m.digest);
   v("from_host", m.from_host), v("from_service", m.from_service), v("hosts", m.hosts);
-  v.maybe("share", m.share);
+  v.maybe("share", m.share), v.maybe("pack", m.pack);
 }
 CCTL_DESCRIBE(CopyProgress) {
   v("installed", m.installed), v("sent", m.sent), v("ended", m.has_ended),

@@ -37,6 +37,14 @@ struct HostSample {
 // A command asks the leader which hosts it must contact itself. A shim passes the question to its
 // watches, and replies with the first answer.
 constexpr Millis kLeaderAnswersWithin{2'000};
+// The pack in which a host has got a release, and which it keeps for the leader.
+struct KeptPack {
+  std::string id{};
+  uint64_t size = 0;
+  std::string base_version{};  // of its patches and its file list; may be empty
+
+  bool operator==(const KeptPack&) const = default;
+};
 // Asks an installed leader to copy a release between hosts. The command repeats the question until
 // the copy has ended, and the leader gives the copy up if it stops asking.
 constexpr Millis kCopyAskedWithin{5'000};
@@ -49,6 +57,7 @@ struct ReleaseCopy {
   std::string from_service{};  // another process of the application may have it
   std::vector<std::string> hosts{};
   bool share = false;  // as in PushRequest
+  std::optional<KeptPack> pack{};
 
   bool operator==(const ReleaseCopy&) const = default;
 };

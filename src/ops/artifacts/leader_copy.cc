@@ -1,5 +1,7 @@
 #include "ops/artifacts/leader_copy.h"
 
+#include <algorithm>
+
 #include "base/digest.h"
 #include "base/text.h"
 #include "ops/core/contacts.h"
@@ -24,7 +26,8 @@ Result<void> followCopy(Operation& operation, const protocol::ReleaseCopy& copy,
              sendToLeader(operation, {.copy = copy}, operation.cancel));
     if (!answer.copy) return fail(Code::kRefused, "it has not begun the copy");
     const protocol::CopyProgress& progress = *answer.copy;
-    operation.events.onTransfer("the leader", progress.has_ended ? total : progress.sent, total);
+    operation.events.onTransfer("the leader",
+                                progress.has_ended ? total : std::min(progress.sent, total), total);
     for (const std::string& host : progress.installed)
       if (outcomes.emplace(host, PushOutcome{.installed = true}).second)
         operation.events.step(
@@ -69,20 +72,22 @@ std::map<HostName, PushOutcome> spreadThroughLeader(Operation& operation,
   if (holder.host.empty() && !lacking.empty()) {
     const Result<PushOutcome> uploaded = staging.upload(*lacking.front());
     if (!uploaded) return outcomes;
-    holder = {lacking.front()->name, info.service, uploaded->sent + uploaded->resumed};
+    holder = {lacking.front()->name, info.service, uploaded->sent + uploaded->resumed,
+              uploaded->kept};
     outcomes[holder.host] = *uploaded;
     lacking.erase(lacking.begin());
   }
-  // A small patch is sent sooner than the leader has fetched the whole release.
-  if (std::min(size, holder.sent) * lacking.size() < kLeastSavedByLeader) return outcomes;
+  const uint64_t total = std::min(size, holder.sent) * lacking.size();
+  if (total < kLeastSavedByLeader) return outcomes;
 
   protocol::ReleaseCopy copy{randomHex(8), info.service.str(), info.version.str(),
                              info.digest,  holder.host.str(),  holder.service.str()};
   copy.share = staging.share;
+  copy.pack = holder.pack;
   for (const HostConnection* host : lacking) copy.hosts.push_back(host->name.str());
   operation.events.phase(fmt::format("the leader copies {} {} to {}", info.service, info.version,
                                      counted(lacking.size(), "host")));
-  if (const Result<void> copied = followCopy(operation, copy, size * lacking.size(), outcomes);
+  if (const Result<void> copied = followCopy(operation, copy, total, outcomes);
       !copied && !operation.isCancelled())
     operation.warnOnce(
         "", "the leader did not copy the release to every host, so this command uploads it: " +

@@ -1,5 +1,5 @@
 // Has the installed leader copy a release between hosts, so that it crosses the operator's uplink
-// once.
+// once. The leader passes the upload's pack on where that fits (relayed_pack.h).
 #pragma once
 
 #include <functional>

@@ -48,6 +48,14 @@ auto sortByTimeFrom(const ReleaseInfo& release, const release::ReleaseStore& sto
   return sorted;
 }
 
+std::string packName(const ReleaseInfo& release, const ReleaseInfo* base,
+                     const std::vector<uint32_t>& needed) {
+  return sha256Hex(fmt::format("{}{} {} {}", protocol::kPackMagic, release.digest,
+                               base ? base->digest : "", fmt::join(needed, ",")));
+}
+
+}  // namespace
+
 // Both lists of files are sorted by path.
 BaseVersion compareWithBase(const ReleaseInfo& release, const ReleaseInfo& old) {
   BaseVersion base{{old.service, old.version, old.digest, {}, {}, {}, old.added}};
@@ -64,7 +72,11 @@ BaseVersion compareWithBase(const ReleaseInfo& release, const ReleaseInfo& old) 
   return base;
 }
 
-}  // namespace
+// Another version of zstd may make other bytes of the same files, so the size is part of it.
+std::string packId(const ReleaseInfo& release, const ReleaseInfo* base,
+                   const std::vector<uint32_t>& needed, uint64_t size) {
+  return sha256Hex(fmt::format("{} {}", packName(release, base, needed), size));
+}
 
 const std::optional<BaseVersion>& PackCache::loadBase(const std::string& version) {
   const auto [entry, is_new] = bases_.try_emplace(version);
@@ -98,11 +110,9 @@ const ReleaseInfo* PackCache::chooseBase(const std::vector<protocol::OtherVersio
 
 Result<Pack> PackCache::get(const std::vector<uint32_t>& needed, const ReleaseInfo* base,
                             const CancelToken* cancel) const {
-  const std::string name =
-      sha256Hex(fmt::format("{}{} {} {}", protocol::kPackMagic, release_.digest,
-                            base ? base->digest : "", fmt::join(needed, ",")));
   Pack pack;
-  pack.path = paths::join(store_.packsDirectory(release_.service, release_.version), name);
+  pack.path = paths::join(store_.packsDirectory(release_.service, release_.version),
+                          packName(release_, base, needed));
   static std::mutex computing;
   const std::lock_guard lock(computing);
   if (!exists(pack.path)) CCTL_CHECK(compute(pack.path, needed, base, cancel));
@@ -110,8 +120,7 @@ Result<Pack> PackCache::get(const std::vector<uint32_t>& needed, const ReleaseIn
   struct stat info {};
   if (::fstat(pack.file.get(), &info) != 0) return failErrno(errno, pack.path);
   pack.size = static_cast<uint64_t>(info.st_size);
-  // Another version of zstd may make other bytes of the same files.
-  pack.id = sha256Hex(fmt::format("{} {}", name, pack.size));
+  pack.id = packId(release_, base, needed, pack.size);
   return pack;
 }
 

@@ -20,12 +20,18 @@ struct Pack {
   std::string id;  // for protocol::PackPutRequest
 };
 
-// Another version that the store has.
+// Another version of the service, compared with a release.
 struct BaseVersion {
   ReleaseInfo patchable;               // with only the files that can be the bases of patches
   std::vector<uint32_t> changed{};     // the release's files that it lacks or has otherwise
   std::vector<std::string> removed{};  // the paths that only it has
 };
+
+BaseVersion compareWithBase(const ReleaseInfo& release, const ReleaseInfo& old);
+
+// Pack::id of the files at the `needed` indices, as patches of `base` unless that is null.
+std::string packId(const ReleaseInfo& release, const ReleaseInfo* base,
+                   const std::vector<uint32_t>& needed, uint64_t size);
 
 // Thread-safe.
 class PackCache {

@@ -6,6 +6,7 @@
 
 #include "model/core/image_layout.h"
 #include "ops/artifacts/pack_cache.h"
+#include "ops/artifacts/relayed_pack.h"
 #include "ops/artifacts/upload.h"
 #include "protocol/file_list.h"
 #include "protocol/host_room.h"
@@ -64,21 +65,6 @@ Result<uint64_t> sizeOfNeeded(const ReleaseInfo& info, const std::vector<uint32_
   return total;
 }
 
-// False if the host needs the files.
-Result<bool> shareInstalledImage(const Operation& operation, HostConnection& host,
-                                 const ReleaseInfo& info) {
-  const Inventory& inventory = operation.inventory();
-  std::vector<std::string> processes;
-  for (const ServiceName& one : inventory.processesOf(inventory.applicationOf(info.service)))
-    processes.push_back(one.str());
-  const auto shared = host.shim->call<protocol::Empty>(
-      protocol::ImageShareRequest{info.service.str(), info.version.str(), info.digest,
-                                  operation.identity.text(), processes},
-      Deadline::in(kRequestTimeout), operation.cancel);
-  if (shared || shared.error().code == Code::kNotFound) return shared.has_value();
-  return fail(shared.error());
-}
-
 }  // namespace
 
 Error alteredInStore(const release::ReleaseStore& store, const ReleaseInfo& release,
@@ -97,15 +83,22 @@ ReleaseSource ReleaseSource::forService(const ServiceName& process) const {
 // One push request to one host.
 class Pusher::Attempt {
  public:
-  // `best` is the most elaborate encoding to consider.
+  struct Options {
+    Encoding best = Encoding::kRaw;  // the most elaborate encoding to consider
+    Relay relay = Relay::kNo;
+    const RelayedPack* relayed = nullptr;  // if set, it is the only source of the files
+  };
+
   Attempt(const Pusher& pusher, HostConnection& host, const protocol::OfferReply* offer,
-          Encoding best)
+          const Options& options)
       : pusher_(pusher),
         operation_(pusher.operation_),
         info_(pusher.release_.info),
         host_(host),
         offer_(offer),
-        best_(best) {}
+        best_(options.best),
+        relay_(options.relay),
+        relayed_(options.relayed) {}
 
   Result<void> run() {
     const bool listed = protocol::needsFileList(info_.files, &FileEntry::link_target) ||
@@ -129,7 +122,7 @@ class Pusher::Attempt {
     };
     protocol::PushRequest request = encodePush(operation_, info_);
     request.share = pusher_.share_;
-    if (std::string programs = release::programsToJson(info_);
+    if (std::string programs = relayed_ ? relayed_->programs : release::programsToJson(info_);
         programs.size() <= kMostProgramsBytes && !pusher_.release_.on_hosts)
       request.programs = std::move(programs);
     if (!listed)
@@ -146,14 +139,19 @@ class Pusher::Attempt {
   void discardPack() const { ::unlink(pack_path_.c_str()); }
 
  private:
+  // May be null. The shim says if it lacks a relayed one.
+  const BaseVersion* nearestBase() const {
+    if (relayed_ != nullptr) return relayed_->base ? &*relayed_->base : nullptr;
+    return best_ == Encoding::kPatch ? pusher_.packs_->nearestBase(offer_->others) : nullptr;
+  }
+
   // Null unless a difference is shorter than the whole list.
   const BaseVersion* baseOfList() {
     if (offer_ != nullptr && !offer_->held_by.empty()) {
       same_release_.patchable.digest = info_.digest;
       return &same_release_;
     }
-    const BaseVersion* base =
-        best_ == Encoding::kPatch ? pusher_.packs_->nearestBase(offer_->others) : nullptr;
+    const BaseVersion* base = nearestBase();
     return base != nullptr && base->changed.size() + base->removed.size() < info_.files.size()
                ? base
                : nullptr;
@@ -168,14 +166,20 @@ class Pusher::Attempt {
            });
   }
 
+  Result<bool> isWorthPacking(const std::vector<uint32_t>& needed, uint64_t total) const {
+    if (best_ == Encoding::kRaw) return false;
+    if (relay_ == Relay::kLikely || isMostlyImageTable(needed, total)) return true;
+    return isWorthCompressing(host_, total, {pusher_.hosts_, pusher_.at_once_}, operation_.cancel);
+  }
+
   Result<void> sendNeeded(ShimClient::Upload& upload, const std::vector<uint32_t>& needed) {
     CCTL_TRY(const uint64_t total, sizeOfNeeded(info_, needed));
-    if (isMostlyImageTable(needed, total)) return sendPack(needed);
-    if (best_ != Encoding::kRaw) {
-      CCTL_TRY(const bool compress,
-               isWorthCompressing(host_, total, pusher_.at_once_, operation_.cancel));
-      if (compress) return sendPack(needed);
+    if (relayed_ != nullptr) {
+      if (relayed_->fits(*offer_, needed)) return putPack(relayed_->pack);
+      return fail(Code::kNotFound, "{} needs other files than the first host", host_.name);
     }
+    CCTL_TRY(const bool packs, isWorthPacking(needed, total));
+    if (packs) return sendPack(needed);
     Sender sender(operation_, host_, upload, pusher_.at_once_, total);
     for (const uint32_t index : needed) {
       CCTL_TRY(const Fd file, pusher_.release_.open(info_.files[index]));
@@ -191,6 +195,14 @@ class Pusher::Attempt {
     outcome_.encoding = base ? Encoding::kPatch : Encoding::kCompressed;
     CCTL_TRY(const Pack pack, pusher_.packs_->get(needed, base, operation_.cancel));
     pack_path_ = pack.path;
+    if (relay_ != Relay::kNo) {
+      const BaseVersion* nearest = nearestBase();
+      outcome_.kept = {pack.id, pack.size, nearest ? nearest->patchable.version.str() : ""};
+    }
+    return putPack(pack);
+  }
+
+  Result<void> putPack(const Pack& pack) {
     const auto on_item = [&](const protocol::Frame& frame,
                              ShimClient::Upload& upload) -> Result<void> {
       CCTL_TRY(const auto start, protocol::decodeReply<protocol::PackOffset>(frame.payload));
@@ -202,8 +214,9 @@ class Pusher::Attempt {
       return upload.end();
     };
     CCTL_CHECK(host_.shim->call<protocol::Empty>(
-        protocol::PackPutRequest{info_.service.str(), pack.id, pack.size}, transferDeadline(),
-        operation_.cancel, on_item));
+        protocol::PackPutRequest{info_.service.str(), pack.id, pack.size,
+                                 outcome_.kept.has_value()},
+        transferDeadline(), operation_.cancel, on_item));
     return {};
   }
 
@@ -213,6 +226,8 @@ class Pusher::Attempt {
   HostConnection& host_;
   const protocol::OfferReply* offer_;
   Encoding best_;
+  Relay relay_;
+  const RelayedPack* relayed_;
   BaseVersion same_release_{};  // that another process has: the difference is empty
   PushOutcome outcome_;
   std::string pack_path_;
@@ -221,6 +236,7 @@ class Pusher::Attempt {
 Pusher::Pusher(const Operation& operation, const ReleaseSource& release, size_t hosts, bool share)
     : operation_(operation),
       release_(release),
+      hosts_(hosts),
       at_once_(std::max<size_t>(std::min(hosts, operation.fleet.forks()), 1)),
       share_(share),
       packs_(release.store ? std::make_unique<PackCache>(*release.store, release.asStored())
@@ -228,16 +244,40 @@ Pusher::Pusher(const Operation& operation, const ReleaseSource& release, size_t 
 
 Pusher::~Pusher() = default;
 
+Result<bool> Pusher::shareInstalledImage(HostConnection& host) const {
+  const ReleaseInfo& info = release_.info;
+  if (!share_ || imageArchitectureOf(info.files) == nullptr) return false;
+  const Inventory& inventory = operation_.inventory();
+  std::vector<std::string> processes;
+  for (const ServiceName& one : inventory.processesOf(inventory.applicationOf(info.service)))
+    processes.push_back(one.str());
+  const auto shared = host.shim->call<protocol::Empty>(
+      protocol::ImageShareRequest{info.service.str(), info.version.str(), info.digest,
+                                  operation_.identity.text(), processes},
+      Deadline::in(kRequestTimeout), operation_.cancel);
+  if (shared || shared.error().code == Code::kNotFound) return shared.has_value();
+  return fail(shared.error());
+}
+
+Result<PushOutcome> Pusher::pushRelayed(HostConnection& host, const protocol::OfferReply& offer,
+                                        const RelayedPack& relayed) const {
+  CCTL_TRY(const bool is_shared, shareInstalledImage(host));
+  if (is_shared) return PushOutcome{.installed = true};
+  CCTL_TRY(HostConnection * bulk, operation_.fleet.bulk(host));
+  Attempt attempt(*this, *bulk, &offer, {.relayed = &relayed});
+  CCTL_CHECK(attempt.run());
+  return attempt.outcome();
+}
+
 // A patch that fails is followed by compressed files, and those by raw ones.
-Result<PushOutcome> Pusher::push(HostConnection& host, const protocol::OfferReply* offer) const {
-  if (share_ && imageArchitectureOf(release_.info.files) != nullptr) {
-    CCTL_TRY(const bool is_shared, shareInstalledImage(operation_, host, release_.info));
-    if (is_shared) return PushOutcome{.installed = true};
-  }
+Result<PushOutcome> Pusher::push(HostConnection& host, const protocol::OfferReply* offer,
+                                 Relay relay) const {
+  CCTL_TRY(const bool is_shared, shareInstalledImage(host));
+  if (is_shared) return PushOutcome{.installed = true};
   CCTL_TRY(HostConnection * bulk, operation_.fleet.bulk(host));
   Encoding best = offer != nullptr && packs_ ? Encoding::kPatch : Encoding::kRaw;
   for (uint64_t wasted = 0;;) {
-    Attempt attempt(*this, *bulk, offer, best);
+    Attempt attempt(*this, *bulk, offer, {best, relay});
     const Result<void> pushed = attempt.run();
     PushOutcome outcome = attempt.outcome();
     outcome.sent += wasted;

@@ -9,6 +9,7 @@
 #include "ops/artifacts/host_check.h"
 #include "ops/core/operation.h"
 #include "protocol/releases.h"
+#include "protocol/watch.h"
 
 namespace cctl::release {
 class ReleaseStore;
@@ -30,7 +31,8 @@ struct ReleaseSource {
   struct Holder {
     HostName host;
     ServiceName service;
-    uint64_t sent = UINT64_MAX;  // by the upload to it, if there was one
+    uint64_t sent = UINT64_MAX;                // by the upload to it, if there was one
+    std::optional<protocol::KeptPack> pack{};  // of that upload
   };
   std::shared_ptr<Holder> holder = std::make_shared<Holder>();
   // Set if the files are only on hosts. `open` then gives only an image's config and table.
@@ -61,9 +63,15 @@ struct PushOutcome {
   uint64_t sent = 0;       // bytes
   uint64_t resumed = 0;    // bytes that an interrupted push had delivered
   Encoding encoding = Encoding::kRaw;
+  std::optional<protocol::KeptPack> kept{};
 };
 
+// Whether the leader is to pass an upload on to other hosts. Unless it is kNo, the host keeps its
+// pack. With kLikely, the files become a pack also on a fast link.
+enum class Relay { kNo, kPossible, kLikely };
+
 class PackCache;
+struct RelayedPack;
 
 // Pushes one release to `hosts` hosts, on a thread each.
 class Pusher {
@@ -75,14 +83,22 @@ class Pusher {
   // Sends the files that the host lacks. `offer` is null for a shim that does not know offers.
   // kRefused when other content stands there under this version, kNoSpace when its disk is full;
   // nothing half-written is visible then.
-  [[nodiscard]] Result<PushOutcome> push(HostConnection& host,
-                                         const protocol::OfferReply* offer) const;
+  [[nodiscard]] Result<PushOutcome> push(HostConnection& host, const protocol::OfferReply* offer,
+                                         Relay relay = Relay::kNo) const;
+  // The same with a pack that was made for another host. It opens no file of the release, and fails
+  // if the pack does not fit.
+  [[nodiscard]] Result<PushOutcome> pushRelayed(HostConnection& host,
+                                                const protocol::OfferReply& offer,
+                                                const RelayedPack& relayed) const;
 
  private:
   class Attempt;
+  // False if the host needs the files.
+  [[nodiscard]] Result<bool> shareInstalledImage(HostConnection& host) const;
 
   const Operation& operation_;
   const ReleaseSource& release_;
+  size_t hosts_;
   size_t at_once_;
   bool share_;
   std::unique_ptr<PackCache> packs_;

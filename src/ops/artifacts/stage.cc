@@ -93,13 +93,20 @@ class Stager {
       return reply.has_release ? info_.service : ServiceName(reply.held_by);
     };
     const auto upload = [&](HostConnection& host) {
-      return stageFiles(host).map([](const Staged& staged) { return staged.pushed; });
+      return stageFiles(host, Relay::kLikely).map([](const Staged& staged) {
+        return staged.pushed;
+      });
     };
     spread_ = spreadThroughLeader(operation_, staging_.release, hosts,
                                   {held_by, upload, mayShareFiles(staging_.manifest, hosts)});
   }
 
   Result<Staged> stageFiles(HostConnection& host) const {
+    if (!is_first_holder_ || !operation_.fleet.isWatched()) return stageFiles(host, Relay::kNo);
+    return stageFiles(host, staging_.manifest.failover ? Relay::kLikely : Relay::kPossible);
+  }
+
+  Result<Staged> stageFiles(HostConnection& host, Relay relay) const {
     if (operation_.cancel != nullptr && operation_.cancel->cancelled())
       return fail(Code::kCancelled, "interrupted");
     const auto reply = host.shim->call<protocol::OfferReply>(offer_, Deadline::in(kRequestTimeout),
@@ -110,7 +117,7 @@ class Stager {
     Staged staged;
     staged.has_spec = staging_.spec.empty() || (reply && reply->has_spec);
     if (!staging_.release.isNone() && !(reply && reply->has_release)) {
-      CCTL_TRY(staged.pushed, pusher_.push(host, offer));
+      CCTL_TRY(staged.pushed, pusher_.push(host, offer, relay));
     }
     if (staged.pushed.installed) {
       if (!warning.empty()) operation_.warnOnce(host.name.str(), warning);
@@ -121,7 +128,8 @@ class Stager {
     if (is_first_holder_ && operation_.fleet.isWatched())
       *staging_.release.holder = {
           host.name, info_.service,
-          staged.pushed.installed ? staged.pushed.sent + staged.pushed.resumed : UINT64_MAX};
+          staged.pushed.installed ? staged.pushed.sent + staged.pushed.resumed : UINT64_MAX,
+          staged.pushed.kept};
     if (!(reply && reply->has_signatures)) sendSignatures(host);
     return staged;
   }

@@ -13,6 +13,7 @@ namespace {
 
 constexpr uint64_t kFastLinkRate = 100'000'000 / 8;  // bytes per second
 constexpr uint64_t kSmallestCompressedPush = 512u << 10;
+constexpr size_t kHostsThatShareAPack = 8;
 constexpr size_t kLinkTestFrame = 16u << 10;
 constexpr size_t kLinkTestNoise = 64u << 10;  // longer than the window of SSH's compression
 constexpr uint64_t kUploadChunk = 128u << 10;
@@ -44,10 +45,12 @@ Deadline transferDeadline() {
   return Deadline::in(std::chrono::hours(uploadThrottle().rate() == 0 ? 1 : 48));
 }
 
-Result<bool> isWorthCompressing(HostConnection& host, uint64_t bytes, size_t at_once,
+Result<bool> isWorthCompressing(HostConnection& host, uint64_t bytes, Receivers hosts,
                                 const CancelToken* cancel) {
   if (bytes < kSmallestCompressedPush) return false;
-  if (const uint64_t limit = uploadThrottle().rate(); limit != 0 && limit / at_once < kFastLinkRate)
+  if (hosts.all >= kHostsThatShareAPack) return true;
+  if (const uint64_t limit = uploadThrottle().rate();
+      limit != 0 && limit / hosts.at_once < kFastLinkRate)
     return true;
   CCTL_TRY(const uint64_t rate, measureLink(host, 192u << 10, cancel));
   if (rate >= kFastLinkRate || rate < kFastLinkRate / 3) return rate < kFastLinkRate;

@@ -11,9 +11,15 @@ namespace cctl::ops {
 // Large releases over slow lines: what ends a push that is stuck is the link's own dead-peer check.
 Deadline transferDeadline();
 
-// Whether compressing `bytes` is worth its time: they are many, and the link to the host carries
-// less than 100 Mbit/s while `at_once` hosts share it.
-[[nodiscard]] Result<bool> isWorthCompressing(HostConnection& host, uint64_t bytes, size_t at_once,
+// The hosts that get one release.
+struct Receivers {
+  size_t all = 1;
+  size_t at_once = 1;
+};
+
+// Whether compressing `bytes` is worth its time. They must be many. Then it is for eight or more
+// hosts, which share the work, and if this host's share of the link is below 100 Mbit/s.
+[[nodiscard]] Result<bool> isWorthCompressing(HostConnection& host, uint64_t bytes, Receivers hosts,
                                               const CancelToken* cancel);
 
 // The data of one request.

@@ -22,11 +22,14 @@ class ReleaseCopies {
  private:
   class Copy;
   struct Fetched;
+  // What is fetched: the pack of the command's upload, or else all files of the release.
+  enum class Form { kPack, kRelease };
   void expire(const std::string& id);
   // The processes of an application ask for their release one after the other, so the one that was
   // fetched last is kept for a while.
   [[nodiscard]] Result<std::shared_ptr<const Fetched>> fetch(ops::Operation& operation,
-                                                             const protocol::ReleaseCopy& request);
+                                                             const protocol::ReleaseCopy& request,
+                                                             Form form);
   void keepFetched(std::shared_ptr<const Fetched> fetched);
   void expireFetched();
 

@@ -12,9 +12,11 @@
 #include "base/file.h"
 #include "model/core/names.h"
 #include "protocol/staging.h"
+#include "shim/control/file_reads.h"
 #include "shim/control/heartbeat.h"
 #include "shim/host.h"
 #include "shim/releases/host_facts.h"
+#include "shim/releases/kept_packs.h"
 #include "shim/releases/packs.h"
 #include "shim/releases/specs.h"
 #include "shim/releases/verification.h"
@@ -102,8 +104,10 @@ class LinkTest final : public Request {
 
 class PackUpload final : public Request {
  public:
-  PackUpload(std::string root, protocol::PackPutRequest request, Fd file, Responder responder)
+  PackUpload(std::string root, KeptPacks& kept, protocol::PackPutRequest request, Fd file,
+             Responder responder)
       : root_(std::move(root)),
+        kept_(kept),
         request_(std::move(request)),
         file_(std::move(file)),
         offset_(static_cast<uint64_t>(::lseek(file_.get(), 0, SEEK_CUR))),
@@ -124,6 +128,7 @@ class PackUpload final : public Request {
   void onEnd() override {
     if (offset_ < request_.size)
       return discard({Code::kCorrupt, "the pack is shorter than announced"});
+    if (request_.keep) kept_.keep(request_, std::move(file_));
     responder_.reply(protocol::encodeReply(protocol::Empty{}));
   }
 
@@ -134,6 +139,7 @@ class PackUpload final : public Request {
   }
 
   std::string root_;
+  KeptPacks& kept_;
   protocol::PackPutRequest request_;
   Fd file_;
   uint64_t offset_;
@@ -190,12 +196,19 @@ KeptRequest onLinkTest(const Parts& /*parts*/, const protocol::LinkTestRequest& 
   return std::make_shared<LinkTest>(responder);
 }
 
-KeptRequest onPackPut(const Parts& parts, const protocol::PackPutRequest& request,
+KeptRequest onPackPut(const Parts& parts, KeptPacks& kept, const protocol::PackPutRequest& request,
                       const Responder& responder) {
   removeStalePacks(parts.host.root, parts.host.loop.clock().wall());
   auto file = openPack(parts.host.root, request);
   if (!file) return reject(responder, file.error());
-  return std::make_shared<PackUpload>(parts.host.root, request, std::move(*file), responder);
+  return std::make_shared<PackUpload>(parts.host.root, kept, request, std::move(*file), responder);
+}
+
+KeptRequest onPackRead(const Parts& parts, KeptPacks& kept,
+                       const protocol::PackReadRequest& request, const Responder& responder) {
+  auto file = kept.open(request);
+  if (!file) return reject(responder, file.error());
+  return beginFileRead(parts.host.loop, std::move(*file), responder);
 }
 
 }  // namespace
@@ -206,7 +219,15 @@ void addStagingRequests(Router& router, const Parts& parts) {
   router.add(parts, onUnstaged);
   router.add(parts, onReleaseRemove);
   router.add(parts, onLinkTest);
-  router.add(parts, onPackPut);
+  const auto kept = std::make_shared<KeptPacks>(parts.host.loop);
+  router.add<protocol::PackPutRequest>(
+      [&parts, kept](const auto& request, const Responder& responder) {
+        return onPackPut(parts, *kept, request, responder);
+      });
+  router.add<protocol::PackReadRequest>(
+      [&parts, kept](const auto& request, const Responder& responder) {
+        return onPackRead(parts, *kept, request, responder);
+      });
 }
 
 }  // namespace cctl::shim

@@ -58,6 +58,29 @@ class LeaderCopies(SharedCluster):
         self.assertEqual(first.stat().st_nlink, 2)
         self.assertEqual(c.run("logs", "clusterctl-master", "--grep", "fetched shop").stdout.count("fetched shop"), 1)
 
+    def test_a_patch_is_passed_on_and_a_host_without_its_base_gets_whole_files(self):
+        c = self.c
+
+        def traffic_of_push(version, files):
+            counters = [c.bed.live_root(host) / "sys/class/net/eth0/statistics/rx_bytes" for host in (1, 2, 3)]
+            c.release("patched", version, files)
+            before = sum(int(counter.read_text()) for counter in counters)
+            done = c.run("-v", "release", "push", "patched", version)
+            self.assertEqual(done.stderr.count("copied by the leader"), 2, done.stderr)
+            for host in 1, 2, 3:
+                for name, content in files.items():
+                    self.assertTrue(Path(c.live_path(host, "services/patched", version, name)).read_bytes() == content)
+            return sum(int(counter.read_text()) for counter in counters) - before
+
+        c.manifest("patched", "service: patched\nplace: {group: all, per_host: 1}\nrun: [sleep, 1d]\n")
+        program, library = os.urandom(8 << 20), os.urandom(8 << 20)
+        traffic_of_push("1", {"program": program, "library": library})
+        self.assertLess(traffic_of_push("2", {"program": program + os.urandom(400_000), "library": library}),
+                        len(program) / 2)
+        Path(c.live_path(3, "services/patched/2/library")).write_bytes(b"damaged")
+        Path(c.live_path(2, "services/patched/2/program")).write_bytes(b"damaged")
+        traffic_of_push("3", {"program": program + os.urandom(400_000), "library": library})
+
 
 class MovesThroughMaster(SharedCluster):
     HOSTS = 2
