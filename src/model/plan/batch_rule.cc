@@ -1,7 +1,6 @@
 #include "model/plan/batch_rule.h"
 
 #include <algorithm>
-#include <cstdint>
 
 #include "base/text.h"
 #include "model/config/defaults.h"
@@ -38,8 +37,12 @@ size_t BatchRule::sizeFor(const Manifest& manifest, size_t instances, UpgradeOrd
   return static_cast<size_t>(batch.of(static_cast<int>(instances)));
 }
 
-size_t BatchRule::mostOnHost(size_t instances) const {
-  return beginsWithOne() ? std::max<size_t>(instances / 4, 1) : SIZE_MAX;
+std::map<HostName, size_t> BatchRule::mostByHost(const Placement& placement) const {
+  std::map<HostName, size_t> most;
+  if (!beginsWithOne()) return most;
+  for (const Placed& one : placement) ++most[one.host];
+  for (auto& [host, count] : most) count = std::max<size_t>(count / 4, 1);
+  return most;
 }
 
 }  // namespace cctl

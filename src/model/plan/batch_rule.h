@@ -14,6 +14,7 @@
 #include <string_view>
 
 #include "model/config/inventory.h"
+#include "model/place/placement.h"
 
 namespace cctl {
 
@@ -30,8 +31,8 @@ struct BatchRule {
   bool beginsWithOne() const { return grows && !given; }
   // Of the batches after the first.
   size_t sizeFor(const Manifest& manifest, size_t instances, UpgradeOrder order) const;
-  // Of one batch that starts first, on a host with so many instances.
-  size_t mostOnHost(size_t instances) const;
+  // The most surplus processes on each host. Empty: there is no limit.
+  std::map<HostName, size_t> mostByHost(const Placement& placement) const;
 };
 
 }  // namespace cctl

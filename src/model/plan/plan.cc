@@ -10,6 +10,7 @@
 #include "model/config/unset_keys.h"
 #include "model/core/node_set.h"
 #include "model/plan/classify.h"
+#include "model/plan/early_starts.h"
 #include "model/plan/first_batch.h"
 
 namespace cctl {
@@ -190,6 +191,7 @@ class Planner {
     if ((input_.is_upgrade || (input_.force && serving)) && !input_.is_known_good &&
         !input_.is_recovery && !input_.stateful && !input_.manifest->stateful)
       watchFirstBatch(*input_.manifest, input_.before, input_.is_upgrade, plan_);
+    markEarlyStarts(input_, plan_);
     if (!canaries_left_) addRemovals();
     plan_.watches_answers = input_.is_upgrade && !input_.is_known_good &&
                             !input_.manifest->routes.empty() &&
@@ -379,9 +381,8 @@ class Planner {
 
   BatchCutter::Size sizeOf(UpgradeOrder order) const {
     BatchCutter::Size size{input_.batch.sizeFor(*input_.manifest, input_.placement.size(), order)};
-    if (order == UpgradeOrder::kStopFirst) return size;
-    for (const Placed& one : input_.placement) ++size.by_host[one.host];
-    for (auto& [host, count] : size.by_host) count = input_.batch.mostOnHost(count);
+    if (order == UpgradeOrder::kStartFirst)
+      size.by_host = input_.batch.mostByHost(input_.placement);
     return size;
   }
 

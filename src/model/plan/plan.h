@@ -213,6 +213,7 @@ struct Wave {
   bool skips_watch = false;  // its instances were failing already
   // So many other instances must serve while this wave, or its undo, takes one down.
   size_t keeps = 0;
+  bool starts_early = false;  // while the previous wave drains; see early_starts.h
 
   bool repairs() const;  // it replaces instances that are down
 };

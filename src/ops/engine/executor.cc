@@ -2,11 +2,13 @@
 
 #include <algorithm>
 #include <span>
+#include <utility>
 
 #include "base/append.h"
 #include "model/core/node_set.h"
 #include "ops/core/probe.h"
 #include "ops/engine/steps.h"
+#include "ops/engine/steps_early_start.h"
 #include "ops/ingress/answer_watch.h"
 #include "ops/plan/undo_order.h"
 #include "ops/serving/joint_turn.h"
@@ -68,11 +70,13 @@ Result<void> containFailures(const Execution& run, const std::vector<InstanceFai
   return {};
 }
 
-Result<void> performAndAdvance(const Execution& run, const Step& first, Progress& progress) {
+// `known` is the result of `first`, if that has run already.
+Result<void> performAndAdvance(const Execution& run, const Step& first, Progress& progress,
+                               std::optional<StepResult> known = {}) {
   for (std::optional<Step> next = first; next;) {
     const Step step = without(*next, progress.failed());
     if (isEmpty(step)) break;
-    StepResult result = performAny(run, step, progress);
+    StepResult result = known ? *std::exchange(known, {}) : performAny(run, step, progress);
     next = result.rest;
     const std::optional<Error> error = result.error;
     const std::vector<InstanceFailure> failures = result.results.failures;
@@ -107,16 +111,18 @@ bool isCoveredByStart(const Wave& wave, size_t index) {
   return start != nullptr && start->publishes;
 }
 
-Result<void> executeStep(const Execution& run, const Wave& wave, size_t index, Progress& progress) {
+Result<void> executeStep(const Execution& run, const Wave& wave, size_t index, EarlyStart& early,
+                         Progress& progress) {
   const Step& planned = wave.steps[index];
   if (isEmpty(without(planned, progress.failed())) || isCoveredByStart(wave, index)) return {};
-  run.operation.reached(stepName(planned));
+  if (!early.hasStarted(wave)) run.operation.reached(stepName(planned));
   CCTL_CHECK(checkNotInterrupted(run, progress));
   if (run.lease != nullptr && !run.lease->regain()) return fail(run.lease->lost());
   CCTL_CHECK(performAndAdvance(run, checkBefore(planned, progress), progress));
   progress.done.push_back(without(planned, progress.failed()));
-  return isCoveredByNext(wave, index, progress) ? Result<void>()
-                                                : performAndAdvance(run, planned, progress);
+  return isCoveredByNext(wave, index, progress)
+             ? Result<void>()
+             : performAndAdvance(run, planned, progress, early.take(wave));
 }
 
 // Failures within the budget leave the rest of the batch under watch.
@@ -155,13 +161,22 @@ Result<std::optional<Shortfall>> askPeersBefore(const Execution& run, const Wave
 // Ends early, with the reason, if the service cannot spare the wave's instances. The time of the
 // watch passes during the drain, and while the answers to visitors are watched.
 Result<std::optional<Shortfall>> executeSteps(const Execution& run, const Wave& wave,
-                                              AnswerWatch& answers, Progress& progress) {
+                                              AnswerWatch& answers, EarlyStart& early,
+                                              Progress& progress, size_t first = 0) {
   std::optional<Timer> watch;
-  for (size_t i = 0; i < wave.steps.size(); ++i) {
+  for (size_t i = first; i < wave.steps.size(); ++i) {
+    if (early.isDue() && std::holds_alternative<DrainStep>(wave.steps[i])) {
+      Result<std::optional<Shortfall>> rest;
+      early.runBeside(progress, [&] {
+        rest = executeSteps(run, wave, answers, early, progress, i);
+        return rest && !progress.spent;
+      });
+      return rest;
+    }
     CCTL_TRY(std::optional<Shortfall> shortfall, askPeersBefore(run, wave, i, progress));
     if (shortfall) return shortfall;
     answers.beforeStep(wave, i, progress);
-    CCTL_CHECK(executeStep(run, wave, i, progress));
+    CCTL_CHECK(executeStep(run, wave, i, early, progress));
     if (!wave.watched.empty() && isStepOf<PublishStep, ReloadStep, SignalStep>(wave.steps[i]))
       watch.emplace(run.operation.runtime(), wave.watch);
     CCTL_CHECK(answers.afterStep(wave, i, progress));
@@ -194,13 +209,14 @@ Result<void> containSetbacks(const Execution& run, Progress& progress, bool is_e
 // While the service cannot spare the wave's instances, they stay published. If that lasts, the plan
 // ends without a rollback, which would stop further instances. A repair is tried again later.
 Result<void> executeWhenSpared(const Execution& run, const Wave& wave, AnswerWatch& answers,
-                               Progress& progress) {
+                               EarlyStart& early, Progress& progress) {
   constexpr Millis kTryAgainEvery{500};
   Runtime& runtime = run.operation.runtime();
   std::optional<Timer> end;
   for (std::string reported; !progress.spent;) {
     beginWave(progress, wave);
-    CCTL_TRY(const std::optional<Shortfall> shortfall, executeSteps(run, wave, answers, progress));
+    CCTL_TRY(const std::optional<Shortfall> shortfall,
+             executeSteps(run, wave, answers, early, progress));
     if (!shortfall) break;
     if (progress.done.size() > progress.wave_start)
       executeUndo(run, planUndo(progress, progress.wave_start), progress);
@@ -249,16 +265,17 @@ Result<void> passLostHosts(const Execution& run, const Wave& wave, Progress& pro
 
 // All started instances are verified before and after the last wave, which has the removals.
 Result<void> executeWave(const Execution& run, const Plan& plan, size_t index, AnswerWatch& answers,
-                         Progress& progress) {
+                         EarlyStart& early, Progress& progress) {
   const Wave& wave = plan.waves[index];
+  early.setNext(index + 1 < plan.waves.size() ? &plan.waves[index + 1] : nullptr);
   const bool has_master = run.operation.fleet.isWatched() || !run.operation.secrets.runs_sources;
   if (index > 0 && has_master && !progress.to_start.empty()) {
     beginWave(progress, {});
     CCTL_CHECK(checkOtherHosts(run, progress));
   }
-  if (!wave.title.empty()) run.operation.events.phase((wave.canary ? "canary: " : "") + wave.title);
+  if (!early.hasStarted(wave)) reportWave(run, wave);
   CCTL_CHECK(passLostHosts(run, wave, progress));
-  CCTL_CHECK(executeWhenSpared(run, wave, answers, progress));
+  CCTL_CHECK(executeWhenSpared(run, wave, answers, early, progress));
   CCTL_CHECK(observeStandbys(run, wave, progress));
   const bool is_near_end = index + 2 >= plan.waves.size();
   return containSetbacks(run, progress, index + 1 == plan.waves.size(),
@@ -304,10 +321,14 @@ Result<void> executeAll(const Execution& run, Plan plan, Progress& progress) {
   if (adopted.error) return fail(*adopted.error);
   AnswerWatch answers(run, plan, progress);
   CCTL_CHECK(answers.begin(progress));
-  for (size_t i = 0; i < plan.waves.size() && !progress.spent; ++i) {
+  EarlyStart early(run);
+  Result<void> done;
+  for (size_t i = 0; i < plan.waves.size() && done && !progress.spent; ++i) {
     if (plan.guards_members) CCTL_CHECK(awaitMembers(run, plan, i, progress));
-    CCTL_CHECK(executeWave(run, plan, i, answers, progress));
+    done = executeWave(run, plan, i, answers, early, progress);
   }
+  executeUndo(run, early.abandon(progress), progress);
+  CCTL_CHECK(done);
   advance(progress, findLostSince(run, progress));
   return {};
 }
@@ -422,7 +443,8 @@ bool watchCommitted(const Execution& run, const Timer& watch, Progress& progress
 
 void finishWave(const Execution& run, const Wave& rest, Progress& progress) {
   AnswerWatch none(run, Plan(), progress);
-  if (const auto done = executeSteps(run, rest, none, progress); !done)
+  EarlyStart no_next_wave(run);
+  if (const auto done = executeSteps(run, rest, none, no_next_wave, progress); !done)
     progress.error = done.error();
 }
 

@@ -2,7 +2,8 @@
 //
 // A plan is a list of *waves*, and a wave a list of *steps* for one batch of instances. A
 // start-first wave starts, observes, publishes, withdraws, drains, stops and removes. A stop-first
-// wave withdraws, drains and stops before it starts.
+// wave withdraws, drains and stops before it starts. The next wave may start during a drain
+// (steps_early_start.h).
 //
 // 1. There is one function for each kind of step (steps.h). It reads the constant Execution and the
 //    Progress, acts through Effects, and returns its results. Only the executor adds those to the

@@ -1,8 +1,12 @@
 """The size of the batches of deploys, rollbacks and restarts. See simulated.py."""
 
 import itertools
+import re
+import signal
 import unittest
+from pathlib import Path
 
+from harness import SharedCluster, wait_for
 from simulated import SimulatedFaults
 
 SIXTEEN = "{hosts: [host1, host2], per_host: 8}"
@@ -49,6 +53,53 @@ class Batches(SimulatedFaults):
     def test_a_stateful_service_keeps_one_at_a_time(self):
         self.service("stateful: true", place="{hosts: [host1, host2], per_host: 10}")
         self.assertEqual(self.batches("deploy", "web", "2"), [1] * 20)
+
+
+class EarlyStarts(SharedCluster):
+    def hold_second_drain(self, service):
+        """Begins an upgrade of three instances. Returns it once the third has started, and the connection at which the
+        second one's drain waits."""
+        c = self.c
+        c.web(service, place="{hosts: [host1, host2, host3]}")
+        manifest = Path(c.inventory, f"services/{service}.yaml")
+        manifest.write_text(re.sub(r"upgrade:.*", "upgrade: {observe: 0s, drain: 10m}", manifest.read_text()))
+        for version in "12":
+            c.release(service, version)
+        c.run("deploy", service, "1")
+        second = c.endpoints(service)[1]
+        connection = self.enterContext(c.bed.tcp_socket(1))
+        connection.connect((second["address"], second["ports"]["main"]))
+        deploy = self.enterContext(c.start("deploy", service, "2"))
+        self.addCleanup(deploy.kill)
+        wait_for(lambda: self.running(service) == [["2"], ["1", "2"], ["1", "2"]], what="the third start")
+        self.assertEqual([one["version"] for one in c.endpoints(service)], ["2", "2", "1"])
+        return deploy, connection
+
+    def running(self, service):
+        return [[version for version in "12" if self.c.processes(host, f"services/{service}/[{version}]/")]
+                for host in (1, 2, 3)]
+
+    def test_one_batch_drains_while_the_next_starts(self):
+        deploy, connection = self.hold_second_drain("web")
+        connection.close()
+        self.assertEqual(deploy.wait(120), 0)
+        self.assertEqual((self.running("web"), self.c.versions("web")), ([["2"]] * 3, ["2"] * 3))
+
+    def test_a_failure_of_the_draining_batch_also_undoes_the_next(self):
+        deploy, connection = self.hold_second_drain("crashing")
+        [pid] = self.c.processes(2, "services/crashing/[2]/")
+        self.c.bed.exec(2, "kill", "-KILL", str(pid))
+        wait_for(lambda: pid not in self.c.processes(2, "services/crashing/[2]/"), what="the crash")
+        connection.close()
+        self.assertEqual(deploy.wait(120), 3)
+        self.assertEqual((self.running("crashing"), self.c.versions("crashing")), ([["1"]] * 3, ["1"] * 3))
+
+    def test_an_interrupt_undoes_both_batches(self):
+        deploy, _ = self.hold_second_drain("interrupted")
+        deploy.send_signal(signal.SIGINT)
+        self.assertEqual(deploy.wait(120), 130)
+        self.assertEqual(self.running("interrupted"), [[one["version"]] for one in self.c.endpoints("interrupted")])
+        self.assertEqual(self.running("interrupted")[1:], [["1"], ["1"]])
 
 
 if __name__ == "__main__":

@@ -70,6 +70,38 @@ TEST_CASE("replacements go in batches, the new one up before the old one goes, o
                                              "withdraw drain stop start observe publish"});
 }
 
+TEST_CASE("a default batch starts during the previous drain if its hosts have room for both") {
+  Manifest manifest = manifestOf(UpgradeOrder::kStartFirst);
+  PlanInput input{&manifest, Version("2"), {}, {}, {}, false};
+  input.batch.grows = true;
+  // A letter for each instance's host. "+" for each wave that starts early.
+  const auto early_starts = [&](std::string_view hosts) {
+    input.placement.clear();
+    input.observed.clear();
+    for (const char host : hosts) {
+      input.observed.push_back(ready(static_cast<int>(input.observed.size()), {host}, "1"));
+      input.placement.push_back({input.observed.back().id, input.observed.back().host});
+    }
+    std::string marks;
+    for (const Wave& wave : planRollout(input).waves) marks += wave.starts_early ? '+' : '-';
+    return marks;
+  };
+  CHECK(early_starts("abc") == "--+");
+  CHECK(early_starts("abcdefgh") == "--+++");
+  CHECK(early_starts("abb") == "---");
+  CHECK(early_starts("aaaaaaaa") == "-----");
+  input.is_known_good = true;
+  CHECK(early_starts("abc") == "-++");
+  manifest.upgrade.order = UpgradeOrder::kStopFirst;
+  CHECK(early_starts("abc") == "---");
+  manifest.upgrade.order = UpgradeOrder::kStartFirst;
+  input.batch.given = Batch{1, false};
+  CHECK(early_starts("abc") == "---");
+  input.batch.given.reset();
+  manifest.ports.emplace_back().socket = true;
+  CHECK(early_starts("abc") == "---");
+}
+
 TEST_CASE("what is as it should be is left alone, unless forced") {
   const Manifest manifest = manifestOf(UpgradeOrder::kStartFirst);
   PlanInput input{&manifest, Version("1"), placementOn({"a", "b"}), {}, {}, false};
