@@ -14,6 +14,7 @@ add_test(NAME cluster_replica_set COMMAND cluster_sim replica-set run --seed 501
 add_test(NAME cluster_health COMMAND cluster_sim health run --seed 601 --schedules $<IF:$<CONFIG:Release>,30,2>)
 add_test(NAME cluster_incidents COMMAND cluster_sim incidents run --seed 701 --schedules $<IF:$<CONFIG:Release>,30,2>)
 add_test(NAME cluster_paging COMMAND cluster_sim paging run --seed 801 --schedules $<IF:$<CONFIG:Release>,30,2>)
+add_test(NAME cluster_batches COMMAND cluster_sim batches run --seed 1001 --schedules $<IF:$<CONFIG:Release>,20,2>)
 add_test(NAME cluster_hung COMMAND cluster_sim hung run --seed 901 --schedules $<IF:$<CONFIG:Release>,12,2>)
 add_test(NAME cluster_hung_rules COMMAND cluster_sim hung rules)
 add_test(NAME cluster_health_rules COMMAND cluster_sim health-rules)

@@ -37,7 +37,7 @@ World makeBasicWorld() {
   World world(kClusterHosts,
               "keep_releases: 1\nsecrets: {token: {env: SIM_TOKEN0}}\nvars: {color: color0}\n");
   world.editFile("cluster.yaml", "groups: {", "groups: {back: \"host[3-5]\", ");
-  world.putService("web", "{group: back, count: 2}",
+  world.putService("web", fmt::format("{{group: back, count: {}}}", webInstancesOf({})),
                    std::string("failover: {after: 4s}\n") + kUsesValues);
   putDependent(world, "front", "{hosts: [host1, host4]}", "web", "restart");
   world.putService("db", "{group: back, count: 1}");
@@ -54,6 +54,7 @@ World makeBasicWorld() {
   if (hostsMayHang()) {
     world.editFile("services/web.yaml", "{tcp: main}", "{http: \"main:/\"}");
   }
+  if (webHasLargeBatches()) world.editFile("services/web.yaml", "batch: 1, ", "");
   if (webHasHealthRules()) {
     world.editFile("services/web.yaml", "{tcp: main}", "{tcp: main, interval: 1s}");
     world.editFile("services/web.yaml", "upgrade: {observe: 0s, ",
@@ -128,6 +129,15 @@ bool& webHasHealthRules() {
   return has_rules;
 }
 
+bool& webHasLargeBatches() {
+  static bool has_large_batches = false;
+  return has_large_batches;
+}
+
+int webInstancesOf(const Checkout& checkout) {
+  return checkout.web_count * (webHasLargeBatches() ? 4 : 1);
+}
+
 bool& schedulesHaveIncidents() {
   static bool has_incidents = false;
   return has_incidents;
@@ -171,7 +181,8 @@ const std::shared_ptr<const Inventory>& inventoryOf(const Checkout& checkout, bo
   world.editFile("cluster.yaml", "SIM_TOKEN0", variable);
   world.editFile("cluster.yaml", "color0", fmt::format("color{}", checkout.variable));
   world.editFile("services/web.yaml", "value0", fmt::format("value{}", checkout.setting));
-  world.editFile("services/web.yaml", "count: 2", fmt::format("count: {}", checkout.web_count));
+  world.editFile("services/web.yaml", fmt::format("count: {}", webInstancesOf({})),
+                 fmt::format("count: {}", webInstancesOf(checkout)));
   if (with_shop) editShop(checkout, world);
   if (checkout.has_alerts || checkout.is_uncommitted)
     world.editFile("cluster.yaml",

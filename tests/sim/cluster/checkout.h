@@ -36,6 +36,9 @@ bool& databaseHasBackups();
 bool& clusterHasReplicaSet();
 // Whether `web` repeats its readiness check, restarts for its memory, and has no `observe`.
 bool& webHasHealthRules();
+// Whether `web` has four times as many instances, and no `batch`.
+bool& webHasLargeBatches();
+int webInstancesOf(const Checkout& checkout);
 // Whether witnesses try the instances of unheard hosts, and random schedules have such hosts.
 bool& hostsMayHang();
 // Whether the operators also scale `web`, drain its instances and interrupt its rollouts.

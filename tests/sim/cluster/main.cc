@@ -10,6 +10,7 @@
 //   cluster_sim replica-set ...       the same, with a service whose primary changes
 //   cluster_sim health ...      `run` or `play`, with lapses, leaks and `undrain --back`
 //   cluster_sim incidents ...   the same, with `scale`, drained instances and `--interrupt`
+//   cluster_sim batches ...     the same, with up to 12 instances of `web` in default batches
 //   cluster_sim paging ...      the same, with receivers of alerts that fail
 //   cluster_sim hung ...        the same, with hosts that hang, lock-outs and firewalls
 //   cluster_sim hung rules      the fixed schedules of hung_rules.cc
@@ -52,6 +53,7 @@ int runSchedules(const Options& options) {
                                clusterHasReplicaSet()     ? "replica-set "
                                : databaseHasBackups()     ? "backups "
                                : webHasHealthRules()      ? "health "
+                               : webHasLargeBatches()     ? "batches "
                                : schedulesHaveIncidents() ? "incidents "
                                : hostsMayHang()           ? "hung "
                                                           : "",
@@ -82,7 +84,9 @@ int simulateCluster(std::vector<std::string> words) {
   schedulesHaveIncidents() = !words.empty() && words.front() == "incidents";
   schedulesHaveReceivers() = !words.empty() && words.front() == "paging";
   hostsMayHang() = !words.empty() && words.front() == "hung";
-  if (webHasHealthRules() || schedulesHaveIncidents() || schedulesHaveReceivers() || hostsMayHang())
+  webHasLargeBatches() = !words.empty() && words.front() == "batches";
+  if (webHasHealthRules() || webHasLargeBatches() || schedulesHaveIncidents() ||
+      schedulesHaveReceivers() || hostsMayHang())
     words.erase(words.begin());
   const std::string mode = words.empty() ? "" : words.front();
   if (mode == "play" && words.size() == 2) return playEvents(words[1]);

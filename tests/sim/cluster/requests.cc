@@ -48,8 +48,8 @@ std::vector<std::string> servicesNamedBy(const CommandLine& line, const Inventor
 // The count of `scale` lasts until the manifest's has another value.
 int countAskedFor(const OpenRequest& request) {
   const std::optional<ops::Scale>& scale = request.desired_before.at("web").scale;
-  return scale && scale->base == request.checkout.web_count ? scale->count
-                                                            : request.checkout.web_count;
+  const int written = webInstancesOf(request.checkout);
+  return scale && scale->base == written ? scale->count : written;
 }
 
 bool isWebServed(const World& world) {

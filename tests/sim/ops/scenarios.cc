@@ -20,10 +20,11 @@ World withApplication() {
   return world;
 }
 
-// Without `batch`, its eight instances change two at a time after the first.
-World withGrowingBatches() {
+// Without `batch`, eight instances change two at a time after the first. With one on each host, the
+// third starts while the second drains.
+World withGrowingBatches(const std::string& place) {
   World world;
-  world.putService("svc", "{hosts: [host2], per_host: 8}");
+  world.putService("svc", place);
   world.editFile("services/svc.yaml", "batch: 1, ", "");
   mustRun(world, deploy("svc", "1"));
   return world;
@@ -136,16 +137,28 @@ std::vector<Scenario> scenarios() {
   const Goal listed_at_1 = {{"svc", {"host1 1", "host2 1"}}, {"front", {"host2 1", "host3 1"}}};
   const World taken_out = after(listed, drainInstance("svc/1"));
   const std::vector<std::string> eight_at_2(8, "host2 2");
+  const World one_on_each = withGrowingBatches("{group: everywhere, per_host: 1}");
   World removed = base;
   removed.removeFile("services/svc.yaml");
   return {
       {"first-deploy", empty, deploy("svc", "1"), at_1},
       {"deploy", base, deploy("svc", "2"), at_2, one_down},
       {"growing-batches",
-       withGrowingBatches(),
+       withGrowingBatches("{hosts: [host2], per_host: 8}"),
        deploy("svc", "2"),
        {{"svc", eight_at_2}},
        one_down},
+      {"early-start",
+       one_on_each,
+       deploy("svc", "2"),
+       {{"svc", {"host1 2", "host2 2", "host3 2"}}},
+       one_down},
+      {"early-start-undo",
+       one_on_each,
+       deploy("svc", "3-crash2"),
+       {{"svc", {"host1 1", "host2 1", "host3 1"}}},
+       one_down,
+       deploy("svc", "1")},
       {"stop-first", baseWorld("start-first", "stop-first"), deploy("svc", "2"), at_2, one_down},
       {"passed-socket", baseWorld("main: auto", "main: {socket: true}"), deploy("svc", "2"), at_2,
        one_down},

@@ -48,7 +48,7 @@ Behavior behaviorByName(const protocol::GenerationSpec& spec, const std::string&
     return spec.env.contains(name) && spec.env.at(name) == "1";
   };
   if (spec.version.ends_with("-crash") || has("CRASH")) return Behavior::kCrashes;
-  if (spec.version.ends_with("-crash1") && spec.index == 1) return Behavior::kCrashes;
+  if (spec.version.ends_with(fmt::format("-crash{}", spec.index))) return Behavior::kCrashes;
   if (spec.version.ends_with("-loopback") || has("LOOPBACK")) return Behavior::kLoopbackOnly;
   return Behavior::kServes;
 }
