@@ -1,7 +1,6 @@
 """The deploy of one changed file, beside `rsync --link-dest` and Docker."""
 
 import contextlib
-import http.client
 import importlib
 import json
 import os
@@ -15,15 +14,17 @@ from pathlib import Path
 
 from figures import Figure, Options
 
-from . import growth, versions
+from . import growth, streams, versions
 from .application import Application
-from .site import MB, Cost, Site, disk_usage, number_after
+from .site import MB, TIMEOUT, Cost, Site, disk_usage, number_after
 
 NAME = "everyday"
-ABOUT = "one changed file in a Node application or in its image, beside rsync --link-dest and Docker"
-PACKAGES = ["rsync", "skopeo", "docker-registry"]
-PEER_PORT = 8000
-TIMEOUT = 1800
+ABOUT = "one changed file in a Node application or in its image, beside rsync and Docker; logs and input beside ssh"
+PACKAGES = ["rsync", "skopeo", "docker-registry", "time"]
+
+
+def peer_port(version: str) -> int:
+    return 8000 + int(version)
 
 
 class Comparison:
@@ -38,7 +39,8 @@ class Comparison:
             "service": "app", "place": {"hosts": ["host1"]}, "upgrade": {"observe": "0s"},
             "health": {"ready": {"http": "main:/"}, "start_timeout": "5m"}, **program}))
 
-    def median(self, deploy: Callable[[str], None], empty_store: bool = False) -> Cost:
+    def median(self, deploy: Callable[[str], None], empty_store: bool = False,
+               port_of: Callable[[str], int | None] | None = None) -> Cost:
         """The first deploy installs the version to start from, and does not count."""
         costs = []
         for _ in range(1 + self.rounds):
@@ -48,7 +50,7 @@ class Comparison:
             if empty_store:
                 shutil.rmtree(self.site.store)
                 shutil.rmtree(self.site.home / ".cache", ignore_errors=True)
-            costs.append(self.site.measure(deploy, version))
+            costs.append(self.site.measure(deploy, version, port_of or self.site.published_port))
         return Cost(*(statistics.median(column) for column in zip(*costs[1:])))
 
     def arguments(self, version: str) -> list[str]:
@@ -77,16 +79,6 @@ class Comparison:
         site.master = None
         return cost, peak
 
-    def await_peer(self, version: str) -> None:
-        def answers() -> bool:
-            connection = http.client.HTTPConnection(self.site.bed.addr(1), PEER_PORT + int(version), timeout=5)
-            with contextlib.closing(connection), contextlib.suppress(OSError):
-                connection.request("GET", "/")
-                return connection.getresponse().read().decode() == version
-            return False
-
-        self.site.cluster.wait_for(answers)
-
     def with_rsync(self) -> Cost:
         bed = self.site.bed
 
@@ -94,21 +86,19 @@ class Comparison:
             subprocess.run(["rsync", "--archive", "--checksum", f"--link-dest=/opt/app-{int(version) - 1}",
                             "--rsh", f"ssh -F {bed.ssh_config}", f"{self.app.directory}/",
                             f"root@host1:/opt/app-{version}"], check=True, capture_output=True)
-            bed.ssh(1, f"setsid --fork node /opt/app-{version}/server.js {PEER_PORT + int(version)} "
+            bed.ssh(1, f"setsid --fork node /opt/app-{version}/server.js {peer_port(version)} "
                        "</dev/null >/dev/null 2>&1")
-            self.await_peer(version)
 
-        return self.median(deploy)
+        return self.median(deploy, port_of=peer_port)
 
     def with_docker(self) -> Cost:
         self.site.start_docker()
 
         def deploy(version: str) -> None:
-            self.site.bed.ssh(1, f"/opt/docker/docker run --detach --init --publish {PEER_PORT + int(version)}:80 "
+            self.site.bed.ssh(1, f"/opt/docker/docker run --detach --init --publish {peer_port(version)}:80 "
                                  f"{self.site.tag(version)}", user="root", timeout=TIMEOUT)
-            self.await_peer(version)
 
-        return self.median(deploy)
+        return self.median(deploy, port_of=peer_port)
 
 
 def compare(site: Site, kind: str, quick: bool) -> list[Figure]:
@@ -126,7 +116,7 @@ def compare(site: Site, kind: str, quick: bool) -> list[Figure]:
         host = Figure(f"{name}: host's growth", "MB", cost.host_growth, peers={peer: theirs.host_growth})
         store = Figure(f"{name}: store's growth", "MB", cost.store_growth)
         if way == "warm store" and not comparison.is_image:
-            cpu.target, cpu.limit = "1.5 x rsync", 1.5 * theirs.cpu
+            cpu.target, cpu.limit = "rsync", theirs.cpu
         for disk in [host] if way == "empty store" else [host, store]:
             disk.target, disk.limit = "a tenth of the release", size / 10
         figures += [Figure(f"{name}: ready", "s", cost.ready, peers={peer: theirs.ready}), cpu,
@@ -143,6 +133,10 @@ def run(options: Options) -> list[Figure]:
     for kind in filter(options.wants, ["directory", "image"]):
         with contextlib.ExitStack() as stack:
             figures += compare(Site(stack), kind, options.quick)
+    for name, part in ("logs", streams.logs), ("stdin", streams.stdin):
+        if options.wants(name):
+            with contextlib.ExitStack() as stack:
+                figures += part(Site(stack), options.quick)
     if options.wants("versions"):
         figures += versions.compare(options.quick)
     if options.wants("growth"):

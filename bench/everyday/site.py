@@ -1,7 +1,9 @@
 """One test host, an image registry and a master, and what a deploy costs them."""
 
+import concurrent.futures
 import contextlib
 import functools
+import http.client
 import importlib
 import json
 import os
@@ -14,6 +16,7 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 MB = 1e6
+TIMEOUT = 1800
 
 
 class Cost(NamedTuple):
@@ -111,11 +114,39 @@ class Site:
 
         self.cluster.wait_for(is_clean, 600)
 
-    def measure(self, deploy: Callable[[str], None], version: str) -> Cost:
+    def published_port(self, version: str) -> int | None:
+        """Of the service `app` at this version."""
+        with contextlib.suppress(FileNotFoundError, KeyError):
+            for endpoint in self.cluster.registry_file(1)["services"]["app"]["endpoints"]:
+                if endpoint["version"] == version:
+                    return int(endpoint["ports"]["main"])
+        return None
+
+    def answers(self, port: int | None, version: str) -> bool:
+        if port is None:
+            return False
+        connection = http.client.HTTPConnection(self.bed.addr(1), port, timeout=5)
+        with contextlib.closing(connection), contextlib.suppress(OSError):
+            connection.request("GET", "/")
+            return connection.getresponse().read().decode() == version
+        return False
+
+    def measure(self, deploy: Callable[[str], None], version: str,
+                port_of: Callable[[str], int | None] | None = None) -> Cost:
+        """With `port_of`, the deploy is ready at the version's first answer there. Otherwise it is when it ends."""
         disks = self.disks()
         before = (time.monotonic(), self.cpu_seconds(), self.traffic(), *disks)
-        deploy(version)
-        ready = time.monotonic()
+        with concurrent.futures.ThreadPoolExecutor(1) as pool:
+            deploying = pool.submit(deploy, version)
+
+            def is_ready() -> bool:
+                if deploying.done():
+                    deploying.result()  # raises its error
+                return self.answers(port_of(version), version) if port_of else deploying.done()
+
+            self.cluster.wait_for(is_ready, TIMEOUT)
+            ready = time.monotonic()
+            deploying.result()
         self.await_cleanup()
         after = (ready, self.cpu_seconds(), self.traffic(), *self.disks())
         return Cost(*(new - old for new, old in zip(after, before)))

@@ -4,7 +4,7 @@ import os
 
 import figures
 
-from . import commands, far, rack, recovery, services, transfers, with_leader
+from . import commands, far, rack, recovery, relay, rollout, services, transfers, with_leader
 from .cluster import cluster
 
 NAME = "fleet"
@@ -14,7 +14,8 @@ PACKAGES = ["clustershell", "ansible-core", "rsync", "netcat-openbsd"]
 
 def run(options: figures.Options) -> list[figures.Figure]:
     sizes = sorted(int(n) for n in os.environ.get("BENCH_HOSTS", "3" if options.quick else "20,50,200").split(","))
-    parts = options.only or ("commands", "leader", "rack", "services", "recovery", "far", "patch", "bulk", "memory")
+    parts = options.only or ("commands", "leader", "rack", "services", "recovery", "rollout", "far", "relay", "patch",
+                             "bulk", "memory")
     rows = []
     if "commands" in parts:
         rows += commands.run(options, sizes)
@@ -26,6 +27,10 @@ def run(options: figures.Options) -> list[figures.Figure]:
         rows += services.run(options)
     if "recovery" in parts:
         rows += recovery.run(options)
+    if "rollout" in parts:
+        rows += rollout.run(options)
+    if "relay" in parts:
+        rows += relay.run(options)
     if "far" in parts:
         rows += far.run(options)
     for name, part, hosts in [("patch", transfers.patch, 1), ("bulk", transfers.bulk, min(10, sizes[-1])),

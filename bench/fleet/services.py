@@ -72,19 +72,27 @@ class Services:
             self.set_count(service, 3)
             self.add_release(service, SERVER)
         self.hosts.output("apply", "--parallel", "30", *(f"--set={service}=1" for service in self.names))
+        self.deploy_client("s1")
+
+    def deploy_client(self, server: str) -> None:
         self.write("services/client.yaml", f"service: client\nplace: {{hosts: [host1]}}\n{COMMON_KEYS}"
-                   'connect: {server: s1}\nenv: {LINK: "{{connect.server.host}}:{{connect.server.port}}"}\n')
+                   f"connect: {{server: {server}}}\n"
+                   'env: {LINK: "{{connect.server.host}}:{{connect.server.port}}"}\n')
         self.add_release("client", CLIENT)
         self.hosts.output("deploy", "client", "1")
 
     def endpoints(self, service: str) -> list[dict[str, Any]]:
         return list(json.loads(self.hosts.output("-o", "json", "resolve", service))["endpoints"])
 
-    def client_counts(self) -> dict[str, int]:
+    def failed_requests(self) -> Figure:
         client = self.endpoints("client")[0]
         direct = urllib.request.build_opener(urllib.request.ProxyHandler({}))
         with direct.open(f"http://{client['address']}:{client['ports']['main']}/") as answer:
-            return dict(json.load(answer))
+            counts = json.load(answer)
+        if counts["ok"] == 0:
+            raise RuntimeError("the client got no answer")
+        return Figure("failed requests through a link", "requests", counts["failed"], target="0", limit=0,
+                      notes=[f"{counts['ok']} succeeded"])
 
 
 def against(name: str, ours: float, floor: float, limit: float, of: str, unit: str = "s") -> Figure:
@@ -113,11 +121,7 @@ def changes(hosts: Cluster, count: int) -> list[Figure]:
     one_start = fleet.seconds("apply", "s2")
     fleet.set_count("s3", 9)
     rows.append(against("from 3 to 9 instances", fleet.seconds("apply", "s3"), one_start, 1.3, "one start"))
-    counts = fleet.client_counts()
-    if counts["ok"] == 0:
-        raise RuntimeError("the client got no answer")
-    return [*rows, Figure("failed requests through a link", "requests", counts["failed"], target="0", limit=0,
-                          notes=[f"{counts['ok']} succeeded"])]
+    return [*rows, fleet.failed_requests()]
 
 
 def first_apply_cpu(options: Options, count: int) -> float:

@@ -49,8 +49,9 @@ class Docker:
         self.start()
 
     def start(self) -> None:
-        self.bed.exec(self.host, "PATH=/usr/local/bin:/usr/sbin:/usr/bin setsid --fork dockerd "
-                                 "</dev/null >>/var/log/docker.log 2>&1")
+        # It joins the host's control group, whose CPU time the benchmarks measure.
+        self.bed.exec(self.host, "echo 0 >/sys/fs/cgroup/cgroup.procs && PATH=/usr/local/bin:/usr/sbin:/usr/bin "
+                                 "setsid --fork dockerd </dev/null >>/var/log/docker.log 2>&1")
         try:
             wait_for(lambda: self.bed.exec(self.host, "/opt/docker/docker version", check=False).returncode == 0,
                      seconds=120, what="dockerd")
