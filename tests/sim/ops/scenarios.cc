@@ -160,6 +160,8 @@ std::vector<Scenario> scenarios() {
        one_down,
        deploy("svc", "1")},
       {"stop-first", baseWorld("start-first", "stop-first"), deploy("svc", "2"), at_2, one_down},
+      {"pre-stop", baseWorld("ports:", "hooks: {pre_stop: [bin/server]}\nports:"),
+       deploy("svc", "2"), at_2, one_down},
       {"passed-socket", baseWorld("main: auto", "main: {socket: true}"), deploy("svc", "2"), at_2,
        one_down},
       {"restarts-dependent", listed, deploy("svc", "2"), followed, one_down},
