@@ -125,8 +125,9 @@ class StagingTest(SharedCluster):
                 wait_for(lambda: [one["version"] for one in self.c.endpoints("beside")] == ["2"], what="the rollout")
                 self.assertIsNone(deploy.poll())
             finally:
-                deploy.kill()
-        self.c.run("deploy", "beside", "2", "--wait", "5m")
+                deploy.terminate()
+                deploy.communicate(timeout=120)
+        self.c.run("deploy", "beside", "2")
         self.assertTrue(self.installed(3 - placed, "beside", "2").exists())
 
     def test_a_slow_link_gets_compressed_files_and_then_one_patch_for_all_hosts(self):
