@@ -9,7 +9,6 @@ from figures import Figure, Options
 from .cluster import MB, Cluster, cluster
 from .services import against
 from .transfers import random_file
-from .with_leader import await_leader
 
 
 def received(hosts: Cluster, numbers: range) -> float:
@@ -34,10 +33,7 @@ def push(hosts: Cluster, version: str, payload: Path, name: str) -> Figure:
 def run(options: Options) -> list[Figure]:
     megabytes = 4 if options.quick else 40
     with cluster(options, 4 if options.quick else 6) as hosts:
-        hosts.add_release("app", "1", place="{group: all, count: 1}")
         hosts.output("serve", "--install")
-        hosts.output("deploy", "app", "1")
-        await_leader(hosts)
         payload = random_file(hosts.directory, megabytes)
         rows = [push(hosts, "1", payload, f"a first version of {megabytes} MB")]
         with payload.open("r+b") as file:
