@@ -32,7 +32,7 @@ def usage_of(site: Site, command: Sequence[str], given: str | Path = os.devnull,
 
 
 def medians(usages: Sequence[Usage]) -> Usage:
-    return Usage(*map(statistics.median, zip(*usages)))
+    return Usage(*(statistics.median(column) for column in zip(*usages)))
 
 
 def deploy(site: Site, script: str) -> None:
