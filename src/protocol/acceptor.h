@@ -45,7 +45,7 @@ struct Membership {
 
 enum class AcceptorAct {
   kIdentity,   // who are you, what do you hold: answered whatever else does not fit
-  kRead,       // what was accepted last; promises nothing
+  kRead,       // what was accepted last, without the state if under `ballot`; promises nothing
   kPrepare,    // promise `ballot`
   kAccept,     // accept `state` under `ballot`, and promise `next` when it is given
   kCommitted,  // `ballot` was accepted by a quorum: a hint, not synced to the disk
@@ -66,6 +66,7 @@ struct AcceptorRequest {
   Ballot next;
   std::optional<RegisterState> state;
   std::optional<Membership> membership;
+  std::vector<std::string> digests{};  // kList: of the listing that the sender knows, by bucket
 };
 
 enum class Refusal {
@@ -99,6 +100,8 @@ struct AcceptorReply {
   std::optional<Membership> membership;  // kIdentity, kInstall and kWrongEpoch
   std::vector<ListedKey> keys;           // kList
   bool more = false;                     // kList: ask again with `after` the last of them
+  bool compared = false;                 // kList: `keys` has only the buckets of `differing`
+  std::vector<uint64_t> differing{};     // the buckets that do not match the request's `digests`
   // kIdentity:
   uint64_t registers = 0;                // how many it holds anything of
   bool imported = false;                 // values of the single store of earlier versions

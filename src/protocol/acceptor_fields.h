@@ -51,13 +51,14 @@ CCTL_ACCEPTOR_FIELDS(AcceptorRequest) {
   v("act", m.act), v("id", m.id), v.maybe("acceptor", m.acceptor), v.maybe("epoch", m.epoch),
       v.maybe("forced", m.forced), v.maybe("key", m.key), v.maybe("after", m.after);
   v.maybe("ballot", m.ballot), v.maybe("next", m.next), v.maybe("state", m.state),
-      v.maybe("membership", m.membership);
+      v.maybe("membership", m.membership), v.maybe("digests", m.digests);
 }
 CCTL_ACCEPTOR_FIELDS(AcceptorReply) {
   v("id", m.id), v.maybe("refusal", m.refusal), v.maybe("why", m.why), v("acceptor", m.acceptor),
       v.maybe("epoch", m.epoch), v.maybe("counter", m.counter), v.maybe("promised", m.promised);
   v.maybe("accepted", m.accepted), v.maybe("state", m.state), v.maybe("age", m.age),
       v.maybe("membership", m.membership), v.maybe("keys", m.keys), v.maybe("more", m.more);
+  v.maybe("compared", m.compared), v.maybe("differing", m.differing);
   v.maybe("registers", m.registers), v.maybe("imported", m.imported),
       v.maybe("uncommitted", m.uncommitted), v.maybe("incarnation", m.incarnation);
 }

@@ -2,8 +2,10 @@
 #pragma once
 
 #include <algorithm>
+#include <utility>
 
 #include "registry/acceptor.h"
+#include "registry/listing_digests.h"
 
 namespace cctl::registry {
 
@@ -148,6 +150,7 @@ AcceptorStep BasicAcceptor<Rules>::handle(const AcceptorRequest& request, Steady
       break;
     case AcceptorAct::kRead:
       read(request, now, step.reply);
+      if (step.reply.accepted == request.ballot) step.reply.state.reset();
       break;
     case AcceptorAct::kPrepare:
       prepare(request, now, step);
@@ -204,14 +207,21 @@ void BasicAcceptor<Rules>::list(const AcceptorRequest& request, AcceptorReply& r
   const std::string& prefix = request.key;
   auto at = request.after.empty() ? entries_.lower_bound(prefix)
                                   : entries_.upper_bound(std::max(request.after, prefix));
-  for (; at != entries_.end() && at->first.compare(0, prefix.size(), prefix) == 0; ++at) {
-    if (reply.keys.size() == kListPage) {
-      reply.more = true;
-      return;
-    }
+  const bool compares = !request.digests.empty();
+  for (; at != entries_.end() && at->first.starts_with(prefix); ++at) {
+    if (!compares && reply.keys.size() > kListPage) break;
     const Entry& entry = at->second;
     reply.keys.push_back({at->first, entry.accepted, entry.state && !entry.state->value.isNull()});
   }
+  if (compares)
+    if (AcceptorReply part = compareListing(reply.keys, request.digests);
+        part.keys.size() <= kListPage) {
+      reply.keys = std::move(part.keys);
+      reply.differing = std::move(part.differing);
+      reply.compared = true;
+    }
+  reply.more = reply.keys.size() > kListPage;
+  if (reply.more) reply.keys.resize(kListPage);
 }
 
 template <typename Rules>

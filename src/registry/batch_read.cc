@@ -6,10 +6,33 @@
 namespace cctl::registry {
 
 BatchRead::BatchRead(const ReadSet& wanted, View& view, Timing timing, size_t at_once)
-    : view_(view), timing_(timing), at_once_(at_once) {
+    : view_(view), timing_(timing), at_once_(at_once), to_write_(wanted.to_write) {
   for (const std::string& prefix : wanted.prefixes)
     running_.emplace(begun_++, Part{Listing(prefix, view, timing)});
-  for (const std::string& key : wanted.keys) want(key);
+  for (const std::string& key : wanted.keys)
+    if (awaitsListing(key, wanted))
+      unconfirmed_.insert(key);
+    else
+      want(key);
+}
+
+bool BatchRead::awaitsListing(const std::string& key, const ReadSet& wanted) const {
+  return !to_write_.contains(key) && view_.known.find(key).state &&
+         std::ranges::any_of(view_.ageless_prefixes, [&](const std::string& prefix) {
+           return key.starts_with(prefix) && wanted.prefixes.contains(prefix);
+         });
+}
+
+void BatchRead::confirmOrWant(const Listing& listing, const std::string& key) {
+  const KnownRegisters::Entry known = view_.known.find(key);
+  if (!view_.ageless_prefixes.contains(listing.prefix()) || !known.state ||
+      !listing.confirms(key, known.accepted))
+    return want(key);
+  if (!keys_.insert(key).second) return;
+  Outcome& outcome = outcomes_[key];
+  outcome.kind = Outcome::Kind::kDone;
+  outcome.state = *known.state;
+  outcome.ballot = known.accepted;
 }
 
 void BatchRead::want(const std::string& key) {
@@ -24,8 +47,13 @@ void BatchRead::collect(const Operation& read) {
 }
 
 void BatchRead::collect(const Listing& listing) {
-  if (listing.failed()) failure_ = listing.why();
-  for (const std::string& key : listing.present()) want(key);
+  if (listing.failed()) {
+    failure_ = listing.why();
+    return;
+  }
+  for (const std::string& key : listing.present()) confirmOrWant(listing, key);
+  for (const std::string& key : unconfirmed_)
+    if (key.starts_with(listing.prefix())) confirmOrWant(listing, key);
 }
 
 template <typename Event>
@@ -51,7 +79,8 @@ Actions BatchRead::feedDue(SteadyTime due, SteadyTime now, const Event& event) {
 
 Actions BatchRead::proceed(SteadyTime now) {
   for (; !failure_ && !waiting_.empty() && running_.size() < at_once_; waiting_.pop_front()) {
-    const Goal goal{Goal::Kind::kRead, waiting_.front(), 0, {}, {}};
+    const Goal goal{
+        Goal::Kind::kRead, waiting_.front(), 0, {}, {}, to_write_.contains(waiting_.front())};
     feed(running_.emplace(begun_++, Part{Operation(goal, view_, timing_)}).first,
          [&](auto& machine) { return machine.start(now); });
   }

@@ -1,6 +1,6 @@
 // Runs the reads and listings of a ReadSet side by side. It is a pure state machine, and is run as
 // an Operation is (proposer.h). It sends only the messages of single reads, so every acceptor
-// serves it.
+// serves it. A known register below an ageless prefix needs no read if the listing confirms it.
 #pragma once
 
 #include <deque>
@@ -41,6 +41,8 @@ class BatchRead {
   using Parts = std::map<size_t, Part>;
 
   void want(const std::string& key);
+  bool awaitsListing(const std::string& key, const ReadSet& wanted) const;
+  void confirmOrWant(const Listing& listing, const std::string& key);
   void collect(const Operation& read);
   void collect(const Listing& listing);
   template <typename Event>
@@ -52,6 +54,8 @@ class BatchRead {
   View& view_;
   const Timing timing_;
   const size_t at_once_;
+  const std::set<std::string> to_write_;
+  std::set<std::string> unconfirmed_;  // named keys that wait for a listing
   std::set<std::string> keys_;
   std::deque<std::string> waiting_;
   Parts running_;

@@ -30,6 +30,7 @@ bool View::adopt(const Membership& membership) {
   if (!ours || membership.epoch <= membership_.epoch) return false;
   membership_ = membership;
   ahead_.clear();
+  known = {};
   return true;
 }
 
@@ -55,7 +56,11 @@ std::optional<View::Ahead> View::takeAhead(const std::string& key) {
 Actions Listing::start(SteadyTime now) {
   ++tries_;
   keys_.clear();
+  accepted_.clear();
+  // A change of members lists everything, and needs the mere promises that digests leave out.
+  if (!prefix_.empty()) known_ = view_.known.listing(prefix_);
   AcceptorRequest request;
+  request.digests = digestsOfListing(known_);
   request.act = AcceptorAct::kList;
   request.key = prefix_;
   round_ = Round(view_.membership(), std::move(request));
@@ -81,7 +86,9 @@ Actions Listing::onReply(const std::string& acceptor, const AcceptorReply& reply
 }
 
 void Listing::add(const AcceptorReply& reply) {
-  for (const protocol::ListedKey& listed : reply.keys) {
+  std::map<std::string, Ballot>& accepted = accepted_[reply.acceptor];
+  for (const protocol::ListedKey& listed : completeListing(known_, reply)) {
+    accepted[listed.key] = listed.accepted;
     const auto [at, added] = keys_.try_emplace(listed.key, listed);
     if (!added && listed.accepted > at->second.accepted) at->second = listed;
   }
@@ -90,6 +97,7 @@ void Listing::add(const AcceptorReply& reply) {
 Actions Listing::progress(SteadyTime now, std::vector<Send> sends) {
   if (round_.hasQuorum()) {
     finished_ = true;
+    for (const auto& [key, listed] : keys_) view_.known.noteListed(listed);
     return {};
   }
   if (round_.mayHaveQuorum()) return {std::move(sends), now + timing_.attempt, std::nullopt};
@@ -119,6 +127,14 @@ std::vector<std::string> Listing::present() const {
   for (const auto& [key, listed] : keys_)
     if (listed.present) keys.push_back(key);
   return keys;
+}
+
+bool Listing::confirms(const std::string& key, const Ballot& accepted) const {
+  return round_.hasQuorum([&](const AcceptorReply& reply) {
+    const std::map<std::string, Ballot>& own = accepted_.at(reply.acceptor);
+    const auto found = own.find(key);
+    return accepted == (found == own.end() ? Ballot() : found->second);
+  });
 }
 
 std::vector<std::string> Listing::all() const {

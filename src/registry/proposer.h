@@ -1,10 +1,10 @@
 // The proposer's side of the registry's consensus (CASPaxos), as pure state machines: what happened
 // in; messages to send and a time to be woken out. docs/registry.md says why they are right.
 //
-//   View        what a process knows: the membership, ballots seen. Shared by its operations
-//   Attempt     one attempt on one register, under one ballot
-//   Operation   attempts with back-off until the outcome is known or the time is up
-//   Listing     the keys, as the union over a quorum
+//   View        what a process knows: the membership, ballots and values seen. Shared by its
+//   operations Attempt     one attempt on one register, under one ballot Operation   attempts with
+//   back-off until the outcome is known or the time is up Listing     the keys, as the union over a
+//   quorum
 //
 // How to run an Operation (a Listing is run the same way):
 //   actions = operation.start(now)
@@ -22,11 +22,13 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
 #include "base/clock.h"
 #include "protocol/acceptor.h"
+#include "registry/known_registers.h"
 #include "registry/membership.h"
 
 namespace cctl::registry {
@@ -70,8 +72,8 @@ class View {
   uint64_t nextRequest() { return ++request_; }
   Randomness& randomness() { return randomness_; }
 
-  // The promise that came with the last accept of a register: the next attempt of this process on
-  // it may begin with its accept. Each is good for one attempt in the same epoch.
+  // The promise that came with the last accept or read of a register: the next attempt of this
+  // process on it may begin with its accept. Each is good for one attempt in the same epoch.
   struct Ahead {
     Ballot ballot;
     Epoch epoch;
@@ -79,8 +81,14 @@ class View {
   };
   void keepAhead(const std::string& key, Ahead ahead);
   std::optional<Ahead> takeAhead(const std::string& key);
+  bool hasAhead(const std::string& key) const { return ahead_.contains(key); }
   bool asks_ahead = true;  // whether promises are asked for in this way
   bool forced = false;     // set for the founding of a recovered registry only
+
+  KnownRegisters known;
+  // Below these prefixes, a listing confirms the known values of a batch. It shows no ages, so
+  // their `age` is 0.
+  std::set<std::string> ageless_prefixes;
 
  private:
   Membership membership_;
@@ -101,7 +109,8 @@ struct Goal {
   std::string key;
   uint64_t expected = 0;
   JsonText value;
-  UniqueId op;  // names this wish in the register; the same one when it is tried again
+  UniqueId op;              // names this wish in the register; the same one when it is tried again
+  bool will_write = false;  // kRead: it also gets the promise for the next write
 };
 
 struct Outcome {
@@ -240,6 +249,7 @@ class BasicAttempt {
   Phase phase_ = Phase::kRead;
   End end_ = End::kRunning;
   Round round_;
+  KnownRegisters::Entry known_;  // as the read's request has named it
   Ballot ballot_;
   Ballot next_;
   RegisterState target_;
@@ -324,6 +334,9 @@ class Listing {
   const std::string& why() const { return why_; }
   std::vector<std::string> present() const;
   std::vector<std::string> all() const;  // tombstones and mere promises too
+  // Whether a quorum has accepted this ballot last, which decides a read of the key.
+  bool confirms(const std::string& key, const Ballot& accepted) const;
+  const std::string& prefix() const { return prefix_; }
 
  private:
   Actions progress(SteadyTime now, std::vector<Send> sends);
@@ -333,7 +346,9 @@ class Listing {
   View& view_;
   const Timing timing_;
   Round round_;
+  ListedKeys known_;  // whose digests the request has
   std::map<std::string, protocol::ListedKey> keys_;
+  std::map<std::string, std::map<std::string, Ballot>> accepted_;  // by acceptor and key
   std::string why_;
   int tries_ = 0;
   bool finished_ = false;

@@ -5,17 +5,16 @@
 #include <algorithm>
 
 #include "registry/proposer.h"
+#include "registry/register.h"
 
 namespace cctl::registry {
-
-// How many of the last writers a register remembers.
-inline constexpr size_t kRecent = 8;
 
 // ---- one attempt -----------------------------------------------------------------------------
 
 template <typename Rules>
 std::vector<Send> BasicAttempt<Rules>::start() {
-  if (goal_.kind == Goal::Kind::kRead && is_first_) return enterRead();
+  const bool needs_promise = goal_.will_write && !view_.hasAhead(goal_.key);
+  if (goal_.kind == Goal::Kind::kRead && is_first_ && !needs_promise) return enterRead();
   if (!Rules::kPreparesFirst) return enterRead();
   if (goal_.kind != Goal::Kind::kSwap) return enterPrepare();
   const auto ahead = view_.takeAhead(goal_.key);
@@ -30,6 +29,8 @@ std::vector<Send> BasicAttempt<Rules>::enterRead() {
   AcceptorRequest request;
   request.act = AcceptorAct::kRead;
   request.key = goal_.key;
+  known_ = view_.known.find(goal_.key);
+  if (known_.state) request.ballot = known_.accepted;
   round_ = Round(view_.membership(), std::move(request));
   return round_.begin(view_);
 }
@@ -66,7 +67,10 @@ std::vector<Send> BasicAttempt<Rules>::onReply(const std::string& acceptor,
                                                const AcceptorReply& reply) {
   if (end_ != End::kRunning) return {};
   std::vector<Send> sends;
-  const Round::Took took = round_.take(acceptor, reply, view_, sends);
+  std::optional<AcceptorReply> whole;
+  if (phase_ == Phase::kRead && known_.state && !reply.state && reply.accepted == known_.accepted)
+    whole.emplace(reply).state = *known_.state;
+  const Round::Took took = round_.take(acceptor, whole ? *whole : reply, view_, sends);
   if (took == Round::Took::kNewerEpoch) finish(End::kNewerEpoch);
   if (took != Round::Took::kAnswer && took != Round::Took::kRefused) return sends;
   return progress();
@@ -136,6 +140,7 @@ std::vector<Send> BasicAttempt<Rules>::afterPrepare() {
   sent_value_ = choose(current);
   const bool settled = same || (!Rules::kReadsThroughAccept && goal_.kind == Goal::Kind::kRead);
   if (sent_value_ || !settled || goal_.kind == Goal::Kind::kCarry) return enterAccept(ballot_);
+  if (goal_.will_write) view_.keepAhead(goal_.key, {ballot_, round_.membership().epoch, current});
   ballot_ = accepted;
   tell_ = true;
   finish(End::kDecided);
@@ -288,6 +293,8 @@ void BasicOperation<Rules>::decided(Actions& actions) {
   outcome_.age = attempt_->age();
   outcome_.contradicting = attempt_->contradicting();
   outcome_.kind = Outcome::Kind::kDone;
+  if (outcome_.contradicting.empty())
+    view_.known.noteDecided(goal_.key, outcome_.ballot, outcome_.state);
   if (attempt_->isTooOld() && value_sent_) {
     outcome_.kind = Outcome::Kind::kUnknown;
     outcome_.why = "a write was sent, but so many writes followed that its outcome is unknown";

@@ -144,7 +144,9 @@ QuorumRegisters::QuorumRegisters(AcceptorLinks& links, QuorumOptions options)
     : links_(links),
       options_(std::move(options)),
       notices_(std::make_shared<Notices>()),
-      view_(Membership{}, randomness_) {}
+      view_(Membership{}, randomness_) {
+  view_.ageless_prefixes = options_.ageless_prefixes;
+}
 
 QuorumRegisters::~QuorumRegisters() {
   sendNotices(notices_->takeHeld());
@@ -564,7 +566,9 @@ Result<RegisterValues> QuorumRegisters::readAll(const ReadSet& wanted) {
   RegisterValues values;
   for (const std::string& key : wanted.keys) values[key] = {};
   if (known_ == Known::kUnborn) return values;
+  std::unique_lock lock(mutex_);
   BatchRead batch(wanted, view_, options_.timing);
+  lock.unlock();
   const Losses losses = drive(batch);
   if (batch.failure()) return fail(undecided(*batch.failure(), losses));
   for (const auto& [key, outcome] : batch.outcomes()) values[key] = valueOf(outcome);

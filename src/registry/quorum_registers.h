@@ -6,6 +6,7 @@
 #include <map>
 #include <memory>
 #include <mutex>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -48,6 +49,7 @@ struct QuorumOptions {
   Timing timing{Millis(3'000), Millis(4), Millis(500), 3};
   // `hosts` only found a new registry. An existing one may have any members.
   bool are_hosts_default = false;
+  std::set<std::string> ageless_prefixes{};  // see View
 };
 
 // Who answered, and what; by host.

@@ -4,6 +4,7 @@
 
 #include <functional>
 #include <map>
+#include <optional>
 #include <set>
 #include <string>
 #include <vector>
@@ -13,11 +14,17 @@
 
 namespace cctl::registry {
 
+// How many of the last writers a register remembers.
+inline constexpr size_t kRecent = 8;
+
 // Registers that are read together. Name the keys that probably exist below a prefix too: those
 // that only its listing reveals can take a second round trip.
 struct ReadSet {
   std::set<std::string> keys{};
   std::set<std::string> prefixes{};
+  // Those of `keys` that the caller is about to write. That saves each write a round trip, but
+  // costs another writer one, so never poll with it.
+  std::set<std::string> to_write{};
 };
 using RegisterValues = std::map<std::string, protocol::RegisterValue>;
 
@@ -35,13 +42,18 @@ class Registers {
   // Has every key, and all that list() gives for the prefixes. Each value is as current as that of
   // read(), but they are read in no particular order.
   [[nodiscard]] virtual Result<RegisterValues> readAll(const ReadSet& wanted);
+  // A value that the register has had, and probably still has. It is only good for a write, whose
+  // compare-and-set proves it.
+  virtual std::optional<protocol::RegisterValue> lastSeen(const std::string& /*key*/) {
+    return std::nullopt;
+  }
   // How many calls are worth making at a time.
   virtual size_t concurrency() const { return 16; }
 };
 
 // Reads, lets `change` make the next value, writes; again from the start when another writer was
 // faster, at most 20 times (then kConflict). `change` returns an error to stop. Returns what
-// stands.
+// stands. It skips the read if `change` makes a new value of lastSeen().
 [[nodiscard]] Result<protocol::RegisterValue> update(
     Registers& registers, const std::string& key,
     const std::function<Result<JsonText>(const protocol::RegisterValue&)>& change);

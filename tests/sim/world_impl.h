@@ -186,12 +186,13 @@ std::unique_ptr<View> World<A, P>::freshView() {
     if (host.up && host.acceptor->membership() && (calm_ || random_.percent(40)))
       (void)view->adopt(*host.acceptor->membership());
   view->asks_ahead = weather_.asks_ahead;
+  view->ageless_prefixes = {"k"};
   return view;
 }
 
 CCTL_WORLD::act(Client& client) {
   if (client.operation || client.batch) return;  // it was killed before its first turn
-if (client.left-- <= 0) return;
+  if (client.left-- <= 0) return;
   if (client.is_admin) return beginChange(client);
   const std::string key = "k" + std::to_string(random_.below(static_cast<uint64_t>(weather_.keys)));
   if (random_.percent(10)) return beginBatch(client, key);
@@ -210,8 +211,9 @@ if (client.left-- <= 0) return;
 CCTL_WORLD::beginBatch(Client& client, const std::string& key) {
   ++client.serial;
   client.batch_began = now_;
-  client.batch = std::make_unique<BatchRead>(ReadSet{{key}, {"k"}}, *client.view, timing_,
-                                             1 + random_.below(3));
+  ReadSet wanted{{key}, {"k"}};
+  if (random_.percent(30)) wanted.to_write = {key};
+  client.batch = std::make_unique<BatchRead>(wanted, *client.view, timing_, 1 + random_.below(3));
   giveUpLater(client);
   feedAny(client, [&](auto& m) { return m.start(now()); });
 }

@@ -247,6 +247,7 @@ registry::QuorumOptions quorumOptionsOf(const Inventory& inventory) {
   registry::QuorumOptions options;
   options.cluster = inventory.cluster;
   options.are_hosts_default = inventory.has_default_registry;
+  options.ageless_prefixes = {"desired/", "endpoints/", "retired/", "host/", "down/"};
   for (const HostName& host : inventory.registry_hosts) options.hosts.push_back(host.str());
   for (const HostName& host : inventory.host_order)
     if (std::find(options.hosts.begin(), options.hosts.end(), host.str()) == options.hosts.end())

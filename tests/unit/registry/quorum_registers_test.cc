@@ -62,6 +62,7 @@ class FakeHosts final : public AcceptorLinks {
   uint64_t incarnation = 0;    // that "h4" has heard of
   bool rival = false;          // another proposer is always a step ahead
   int sent = 0;
+  size_t received = 0;                // about the bytes of all replies
   std::function<void()> before_send;  // once
 
  private:
@@ -80,6 +81,7 @@ class FakeHosts final : public AcceptorLinks {
     if (host == altered && reply.state) reply.state->value = {"\"altered\""};
     if (deaf.count(host) > 0) return fail(Code::kUnreachable, "{}: cable pulled", host);
     if (sick.count(host) > 0) reply.refusal = Refusal::kNotServing, reply.why = "its disk fails";
+    received += 200 + 80 * reply.keys.size() + (reply.state ? reply.state->value.text.size() : 0);
     return reply;
   }
 
@@ -510,6 +512,126 @@ TEST_CASE("a second write of the same process needs one round of messages") {
   hosts.sent = 0;
   REQUIRE(registers.write("a", 1, {"2"}));
   CHECK(hosts.sent == 6);  // one accept and one notice for each
+}
+
+namespace {
+
+struct ManyRegisters {
+  static QuorumOptions options() {
+    QuorumOptions own = optionsOf(kThree);
+    own.ageless_prefixes = {"s/"};
+    return own;
+  }
+  explicit ManyRegisters(int count) {
+    for (int i = 0; i < count; ++i) {
+      wanted.keys.insert(fmt::format("s/{}", i));
+      REQUIRE(writer.write(fmt::format("s/{}", i), 0, large));
+    }
+    REQUIRE(reader.readAll(wanted));
+    hosts.received = 0;
+  }
+
+  const JsonText large{'"' + std::string(2'000, 'x') + '"'};
+  FakeHosts hosts{kThree};
+  QuorumRegisters writer{hosts, options()};
+  QuorumRegisters reader{hosts, options()};
+  ReadSet wanted{.keys = {"s/absent"}, .prefixes = {"s/"}};
+};
+
+}  // namespace
+
+TEST_CASE("a repeated read fetches nothing that is unchanged, however many registers there are") {
+  std::set<size_t> received;
+  for (const int count : {10, 100}) {
+    ManyRegisters many(count);
+    CHECK(many.reader.readAll(many.wanted)->at("s/7").value == many.large);
+    CHECK(many.reader.read("s/7")->value == many.large);
+    CHECK(many.reader.list("s/")->size() == static_cast<size_t>(count));
+    received.insert(many.hosts.received);
+  }
+  CHECK(received.size() == 1);
+  CHECK(*received.begin() < 2'000);
+}
+
+TEST_CASE("a repeated read shows each change by another process, also one that a member missed") {
+  ManyRegisters many(100);
+  many.hosts.down = {"h1"};
+  REQUIRE(many.writer.write("s/1", 1, {"1"}));
+  REQUIRE(many.writer.write("s/2", 1, {}));
+  REQUIRE(many.writer.write("s/absent", 0, {"3"}));
+  REQUIRE(many.writer.write("s/new", 0, {"4"}));
+  many.hosts.down = {"h3"};
+  many.hosts.received = 0;
+  const RegisterValues values = many.reader.readAll(many.wanted).value();
+  CHECK(values.at("s/1").value.text == "1");
+  CHECK(values.at("s/2").value.isNull());
+  CHECK(values.at("s/absent").value.text == "3");
+  CHECK(values.at("s/new").value.text == "4");
+  CHECK(values.at("s/5").value == many.large);
+  CHECK(many.hosts.received < 20'000);
+  REQUIRE(many.writer.write("s/5", 1, {"5"}));
+  CHECK(many.reader.read("s/5")->value.text == "5");
+  many.hosts.down = {"h2", "h3"};
+  CHECK_FALSE(many.reader.readAll(many.wanted));
+}
+
+TEST_CASE("a listing is complete if more than a page of it has changed") {
+  ManyRegisters many(4);
+  for (size_t i = 0; i <= kListPage; ++i)
+    REQUIRE(many.writer.write(fmt::format("s/more{}", i), 0, {"1"}));
+  CHECK(many.reader.list("s/")->size() == 5 + kListPage);
+  many.hosts.sent = 0;
+  CHECK(many.reader.list("s/")->size() == 5 + kListPage);
+  CHECK(many.hosts.sent == 3);
+}
+
+TEST_CASE("a read that announces a write gets its promise") {
+  ManyRegisters many(1);
+  REQUIRE(many.reader.readAll({.keys = {"s/0"}, .to_write = {"s/0"}}));
+  many.hosts.sent = 0;
+  CHECK(many.reader.write("s/0", 1, {"2"})->swapped);
+  CHECK(many.hosts.sent == 3);
+}
+
+TEST_CASE("update starts from the last seen value, and never ends on an outdated one") {
+  struct Remembering final : Registers {
+    Result<protocol::RegisterValue> read(const std::string& key) override {
+      ++reads;
+      return many.reader.read(key);
+    }
+    Result<protocol::RegisterWriteReply> write(const std::string& key, uint64_t expected,
+                                               JsonText next) override {
+      CCTL_TRY(auto reply, many.reader.write(key, expected, std::move(next)));
+      seen = reply.current;
+      return reply;
+    }
+    Result<std::vector<std::string>> list(const std::string&) override { return {}; }
+    std::optional<protocol::RegisterValue> lastSeen(const std::string&) override { return seen; }
+    ManyRegisters many{1};
+    std::optional<protocol::RegisterValue> seen;
+    int reads = 0;
+  } own;
+  const auto add_one = [](const protocol::RegisterValue& value) -> Result<JsonText> {
+    return JsonText{std::to_string(std::stoi(value.value.text) + 1)};
+  };
+  REQUIRE(own.write("a", 0, {"0"}));
+  CHECK(update(own, "a", add_one)->value.text == "1");
+  CHECK(own.reads == 0);
+  SUBCASE("after more writes by others than the register remembers") {
+    for (int i = 0; i < 20; ++i) REQUIRE(update(own.many.writer, "a", add_one));
+    CHECK(update(own, "a", add_one)->value.text == "22");
+  }
+  SUBCASE("if the edit would change nothing") {
+    REQUIRE(update(own.many.writer, "a", add_one));
+    CHECK(update(own, "a", [](const auto&) { return JsonText{"1"}; })->revision == 4);
+  }
+  SUBCASE("if the edit would refuse") {
+    REQUIRE(update(own.many.writer, "a", add_one));
+    CHECK(update(own, "a", [&](const protocol::RegisterValue& value) -> Result<JsonText> {
+      if (value.value.text == "1") return fail(Code::kRefused, "outdated");
+      return add_one(value);
+    }));
+  }
 }
 
 TEST_CASE("update tries again when another writer was faster, and gives up in the end") {
