@@ -11,6 +11,7 @@
 namespace cctl::release {
 
 constexpr int kReleaseFormat = 1;
+constexpr std::string_view kReleaseJsonFile = "release.json";
 
 Json encodeRelease(const ReleaseInfo& release);
 std::string releaseToJson(const ReleaseInfo& release);

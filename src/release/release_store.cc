@@ -26,7 +26,6 @@ namespace cctl::release {
 namespace {
 
 constexpr std::string_view kFiles = "files";
-constexpr std::string_view kJsonFile = "release.json";
 constexpr std::string_view kLockFile = ".lock";
 constexpr std::string_view kSignatureFile = "SHA256SUMS.sig";  // as ssh-keygen names it
 constexpr std::string_view kSignatures = "signatures";
@@ -207,7 +206,8 @@ Result<void> syncIncoming(const std::string& incoming, const std::vector<FileEnt
 Result<void> writeIncoming(const std::string& incoming, const ReleaseInfo& release) {
   CCTL_CHECK(
       replaceFile(paths::join(incoming, paths::kSumsFile), ReleaseStore::sums(release), 0444));
-  CCTL_CHECK(replaceFile(paths::join(incoming, kJsonFile), releaseToJson(release), 0444));
+  CCTL_CHECK(replaceFile(paths::join(incoming, kReleaseJsonFile), releaseToJson(release), 0444));
+  CCTL_CHECK(writeSummary(incoming, release));
   return syncIncoming(incoming, release.files);
 }
 
@@ -261,7 +261,7 @@ bool versionBefore(std::string_view a, std::string_view b) {
   return false;
 }
 
-bool releaseBefore(const ReleaseInfo& a, const ReleaseInfo& b) {
+bool releaseBefore(const ReleaseSummary& a, const ReleaseSummary& b) {
   if (a.service != b.service) return a.service < b.service;
   return versionBefore(a.version.str(), b.version.str());
 }
@@ -435,7 +435,10 @@ Result<StoreListing> ReleaseStore::list(const std::optional<ServiceName>& servic
   for (const ServiceName& name : services) {
     CCTL_TRY(const std::vector<Version> versions, namesIn(serviceDirectory(name), parseVersion));
     for (const Version& version : versions) {
-      auto release = load(name, version);
+      const auto summary = readSummary(releaseDirectory(name, version));
+      auto release = summary && summary->service == name && summary->version == version
+                         ? Result<ReleaseSummary>(*summary)
+                         : load(name, version).map(summarize);
       if (release)
         listing.releases.push_back(std::move(*release));
       else
@@ -450,7 +453,7 @@ Result<ReleaseInfo> ReleaseStore::load(const ServiceName& service, const Version
   const std::string directory = releaseDirectory(service, version);
   if (!exists(directory))
     return failNotFound(serviceDirectory(service), directory_, service, version);
-  const auto text = readFile(paths::join(directory, kJsonFile), kMaxJson);
+  const auto text = readFile(paths::join(directory, kReleaseJsonFile), kMaxJson);
   if (!text && text.error().code != Code::kNotFound) return fail(text.error());
   if (!text) return failDamaged(directory, "no release.json");
   auto release = parseReleaseJson(*text);

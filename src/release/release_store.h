@@ -3,6 +3,7 @@
 //   STORE/SERVICE/VERSION/files/…        the release as it will stand on hosts; 0444 and 0555
 //   STORE/SERVICE/VERSION/SHA256SUMS     cd files && sha256sum -c ../SHA256SUMS
 //   STORE/SERVICE/VERSION/release.json   what it is and needs (release_json.h)
+//   STORE/SERVICE/VERSION/summary.json   what a listing shows (release_summary.h)
 //   STORE/SERVICE/VERSION/SHA256SUMS.sig, signatures/NAME.sig   who signed it off (sign_off.h): the
 //                                        first is where `ssh-keygen -Y sign` puts its own
 //   STORE/SERVICE/VERSION/replaceable    its deploy was refused, and no cluster has got it since
@@ -33,6 +34,7 @@
 #include "base/fd.h"
 #include "base/result.h"
 #include "model/core/release_info.h"
+#include "release/release_summary.h"
 #include "release/sign_off.h"
 #include "release/source_tree.h"
 
@@ -54,8 +56,8 @@ struct AddOutcome {
 };
 
 struct StoreListing {
-  std::vector<ReleaseInfo> releases;  // by service, then version ("1.9" before "1.10")
-  std::vector<Error> problems;        // releases that cannot be read; each says which
+  std::vector<ReleaseSummary> releases;  // by service, then version ("1.9" before "1.10")
+  std::vector<Error> problems;           // releases that cannot be read; each says which
 };
 
 class ReleaseStore {

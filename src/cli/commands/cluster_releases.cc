@@ -2,6 +2,8 @@
 
 #include <algorithm>
 #include <nlohmann/json.hpp>
+#include <set>
+#include <tuple>
 
 #include "base/file.h"
 #include "cli/format/report.h"
@@ -11,22 +13,23 @@
 #include "ops/artifacts/host_releases.h"
 #include "ops/artifacts/release_source.h"
 #include "ops/change/resolve_release.h"
+#include "registry/register_snapshot.h"
 #include "release/release_store.h"
 
 namespace cctl::cli {
 namespace {
 
-// The list is of use without a quorum too, so the first failure leaves the remaining logs empty.
+// The list is of use without a quorum too, so a log that cannot be read stays empty.
 std::map<ServiceName, ops::CommitLog> commitsOfReleases(
     ops::Operation& operation, const std::vector<ops::HostedRelease>& releases) {
   std::map<ServiceName, ops::CommitLog> logs;
   for (const ops::HostedRelease& one : releases) logs.try_emplace(one.service);
   operation.fleet.begin(operation.inventory().registry_hosts, ops::Need::kShim);
-  for (auto& [service, log] : logs) {
-    Result<ops::CommitLog> read = ops::readCommits(operation.registers, service);
-    if (!read) break;
-    log = std::move(*read);
-  }
+  registry::ReadSet wanted;
+  for (const auto& [service, log] : logs) wanted.keys.insert(ops::commitsKey(service));
+  if (auto batch = registry::RegisterSnapshot::take(operation.registers, wanted))
+    for (auto& [service, log] : logs)
+      log = ops::readCommits(*batch, service).value_or(ops::CommitLog());
   return logs;
 }
 
@@ -74,15 +77,18 @@ Result<int> listClusterReleases(Context& context, const std::optional<ServiceNam
                        : one.service.str() == kMasterService;
   });
   std::ranges::stable_sort(releases, {}, &ops::HostedRelease::service);
+  std::set<std::tuple<ServiceName, Version, std::string>> stored;
+  if (const auto local = release::ReleaseStore(inventory.releases).list())
+    for (const release::ReleaseSummary& one : local->releases)
+      stored.emplace(one.service, one.version, one.digest);
   Json list = Json::array();
   Table table({"SERVICE", "VERSION", "DIGEST", "ARRIVED", "LOCAL", "HOSTS", "COMMIT"});
   const std::map<ServiceName, ops::CommitLog> commits = commitsOfReleases(*operation, releases);
   for (const ops::HostedRelease& one : releases) {
     const auto commit = commits.at(one.service).sourceOf(one.version);
     const Version version(one.version);
-    const auto local = release::ReleaseStore(inventory.releases)
-                           .load(ops::storedName(inventory, one.service, version), version);
-    const bool in_store = local && local->digest == one.digest;
+    const bool in_store =
+        stored.contains({ops::storedName(inventory, one.service, version), version, one.digest});
     table.add({one.service.str(), one.version, one.digest.substr(0, 16),
                one.arrived ? formatTime(*one.arrived) : "-", in_store ? "yes" : "no",
                foldNames(one.hosts), commit ? commit->subject : ""});

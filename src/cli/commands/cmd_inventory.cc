@@ -213,10 +213,16 @@ Result<std::vector<ops::RenderedInstance>> renderTarget(Context& context, const 
   std::vector<HostName> hosts;
   for (const Placed& placed : placement) hosts.push_back(placed.host);
   operation->fleet.begin(hosts, ops::Need::kShim);
+  const auto render = [&](const Placed& placed) {
+    ops::Operation own = *operation;
+    return ops::renderPlaced(own, manifest, placed, Version(options.version));
+  };
+  // The first goes alone, because the source of a secret may ask for a passphrase.
   std::vector<ops::RenderedInstance> all;
-  for (const Placed& placed : placement) {
-    CCTL_TRY(all.emplace_back(),
-             ops::renderPlaced(*operation, manifest, placed, Version(options.version)));
+  CCTL_TRY(all.emplace_back(), render(placement.front()));
+  placement.erase(placement.begin());
+  for (auto& one : ops::forEachOf<ops::RenderedInstance>(operation->fleet, placement, render)) {
+    CCTL_TRY(all.emplace_back(), std::move(one));
   }
   return all;
 }

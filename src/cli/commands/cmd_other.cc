@@ -50,7 +50,8 @@ std::vector<std::string> versionsOf(const Inventory& inventory, const std::strin
   if (!name) return versions;
   const release::ReleaseStore store(ssh::expandTilde(inventory.releases, ssh::homeDirectory()));
   if (const auto found = store.list(inventory.applicationOf(*name)))
-    for (const ReleaseInfo& info : found->releases) versions.push_back(info.version.str());
+    for (const release::ReleaseSummary& info : found->releases)
+      versions.push_back(info.version.str());
   return versions;
 }
 

@@ -9,6 +9,8 @@
 #include "cli/terminal/wrap.h"
 #include "model/config/dependency_graph.h"
 #include "ops/engine/transaction.h"
+#include "ops/state/read_sets.h"
+#include "registry/register_snapshot.h"
 
 namespace cctl::cli {
 namespace {
@@ -162,12 +164,15 @@ Result<std::vector<ServiceHistory>> readHistories(Context& context, const Histor
     CCTL_TRY(const ServiceName service, asUsage(parseServiceName(options.service)));
     services = operation->inventory().processesOf(service);
   }
+  CCTL_TRY(auto batch,
+           registry::RegisterSnapshot::take(
+               operation->registers, ops::registersOfServices({"history/", "commits/"}, services)));
+  CCTL_TRY(std::vector<ops::History> histories, ops::readHistories(batch, services, options.limit));
   std::vector<ServiceHistory> all;
-  for (const ServiceName& service : services) {
-    CCTL_TRY(ops::History history, ops::readHistory(operation->registers, service, options.limit));
-    const auto commits = ops::readCommits(operation->registers, service);
-    if (!commits) context.progress().warning(service.str(), commits.error().message);
-    all.push_back({service, std::move(history), commits.value_or(ops::CommitLog())});
+  for (size_t i = 0; i < services.size(); ++i) {
+    const auto commits = ops::readCommits(batch, services[i]);
+    if (!commits) context.progress().warning(services[i].str(), commits.error().message);
+    all.push_back({services[i], std::move(histories[i]), commits.value_or(ops::CommitLog())});
   }
   // What was retired has a history still.
   if (!options.service.empty() && all.front().history.entries.empty() &&

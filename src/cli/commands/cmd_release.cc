@@ -3,6 +3,7 @@
 #include <nlohmann/json.hpp>
 #include <set>
 
+#include "base/append.h"
 #include "cli/command.h"
 #include "cli/commands/cluster_releases.h"
 #include "cli/commands/release_add.h"
@@ -20,7 +21,9 @@
 #include "ops/commands/prune.h"
 #include "ops/queries/inspect.h"
 #include "ops/state/history.h"
+#include "ops/state/read_sets.h"
 #include "ops/state/records.h"
+#include "registry/register_snapshot.h"
 #include "release/automatic_builds.h"
 #include "release/image/provenance.h"
 #include "release/needs.h"
@@ -41,11 +44,7 @@ Result<release::ReleaseStore> storeOf(Context& context) {
   return release::ReleaseStore(inventory->releases);
 }
 
-uint64_t sizeOf(const ReleaseInfo& info) {
-  uint64_t size = 0;
-  for (const FileEntry& file : info.files) size += file.size;
-  return size;
-}
+uint64_t sizeOf(const ReleaseInfo& info) { return release::summarize(info).size; }
 
 Json releaseJson(const ReleaseInfo& info) {
   Json files = Json::array();
@@ -127,14 +126,19 @@ Result<int> runList(Context& context, const ReleaseOptions& options) {
     service = (*context.inventory())->applicationOf(*service);
   }
   if (options.of_cluster) return listClusterReleases(context, service);
-  CCTL_TRY(const release::StoreListing listing, store.list(service));
+  CCTL_TRY(release::StoreListing listing, store.list(service));
   Json list = Json::array();
   Table table({"SERVICE", "VERSION", "FILES", "SIZE", "DIGEST", "COMMIT"});
-  for (const ReleaseInfo& info : listing.releases) {
-    const std::optional<ops::GitCommit> commit = ops::readSourceCommit(store, info);
-    table.add({info.service.str(), info.version.str(), std::to_string(info.files.size()),
-               humanSize(sizeOf(info)), info.digest.substr(0, 16), commit ? commit->subject : ""});
-    list.emplace_back(releaseJson(info))["commit"] = ops::commitJson(commit);
+  for (const release::ReleaseSummary& one : listing.releases) {
+    const std::optional<ops::GitCommit> commit =
+        ops::readSourceCommit(store, {one.service, one.version, one.digest, {}, {}});
+    table.add({one.service.str(), one.version.str(), std::to_string(one.files), humanSize(one.size),
+               one.digest.substr(0, 16), commit ? commit->subject : ""});
+    if (!context.json()) continue;
+    if (const Result<ReleaseInfo> info = store.load(one.service, one.version))
+      list.emplace_back(releaseJson(*info))["commit"] = ops::commitJson(commit);
+    else
+      listing.problems.push_back(info.error());
   }
   for (const Error& problem : listing.problems)
     context.progress().onEvent({ops::OpEventKind::kFailure, "", problem.message, {}});
@@ -255,6 +259,20 @@ std::string pruneText(const ServiceName& service, const ops::PruneOutcome& outco
                             dry_run ? "would go" : "removed", humanSize(size));
 }
 
+Result<std::vector<ServiceName>> retiredServices(ops::Operation& operation) {
+  CCTL_TRY(std::vector<ServiceName> services, ops::servicesWithHistory(operation.registers));
+  std::erase_if(services, [&](const ServiceName& service) {
+    return operation.inventory().hasService(service) || isBuiltIn(service);
+  });
+  CCTL_TRY(auto batch, registry::RegisterSnapshot::take(
+                           operation.registers, ops::registersOfServices({"desired/"}, services)));
+  std::erase_if(services, [&](const ServiceName& service) {
+    const Result<ops::Desired> desired = ops::readDesired(batch, service);
+    return !desired || !desired->version.empty();
+  });
+  return services;
+}
+
 Result<int> runPrune(Context& context, const PruneOptions& options) {
   CCTL_TRY(const Inventory* inventory, context.inventory());
   std::vector<ServiceName> services;
@@ -275,32 +293,28 @@ Result<int> runPrune(Context& context, const PruneOptions& options) {
   CCTL_TRY(const Millis wait, context.lockWait());
   CCTL_TRY(ops::Operation * operation, context.operation());
   if (options.service.empty()) {
-    CCTL_TRY(const std::vector<ServiceName> known, ops::servicesWithHistory(operation->registers));
-    for (const ServiceName& service : known)
-      if (!inventory->hasService(service) && !isBuiltIn(service) &&
-          ops::readDesired(operation->registers, service)
-              .map([](const ops::Desired& desired) { return desired.version.empty(); })
-              .value_or(false))
-        services.push_back(service);  // it is retired
+    CCTL_TRY(const std::vector<ServiceName> retired, retiredServices(*operation));
+    appendTo(services, retired);
   }
   const bool dry_run = context.globals().dry_run;
   ops::HostErrors missed;
   Json list = Json::array();
   auto sharing = clustersSharingStore(*inventory);
-  for (const ServiceName& service : services) {
-    const ServiceName stored_as = inventory->applicationOf(service);
-    const bool is_last = std::ranges::none_of(services, [&](const ServiceName& other) {
-      return other > service && inventory->applicationOf(other) == stored_as;
-    });
-    CCTL_TRY(const ops::PruneOutcome outcome,
-             ops::prune(*operation,
-                        {service, options.keep, dry_run, wait, sharing[stored_as], is_last}));
-    missed.insert(outcome.missed.begin(), outcome.missed.end());
+  std::vector<ops::PruneRequest> requests;
+  requests.reserve(services.size());
+  for (const ServiceName& service : services)
+    requests.push_back(
+        {service, options.keep, dry_run, wait, sharing[inventory->applicationOf(service)]});
+  const std::vector<Result<ops::PruneOutcome>> outcomes = ops::prune(*operation, requests);
+  for (size_t i = 0; i < services.size(); ++i) {
+    if (!outcomes[i]) continue;
+    missed.insert(outcomes[i]->missed.begin(), outcomes[i]->missed.end());
     if (context.json())
-      list.push_back(pruneJson(service, outcome));
+      list.push_back(pruneJson(services[i], *outcomes[i]));
     else
-      context.print(pruneText(service, outcome, dry_run));
+      context.print(pruneText(services[i], *outcomes[i], dry_run));
   }
+  for (const auto& outcome : outcomes) CCTL_CHECK(outcome);
   if (context.json()) context.printJson({{"format", 1}, {"dry_run", dry_run}, {"services", list}});
   return errorsExitCode(missed);
 }

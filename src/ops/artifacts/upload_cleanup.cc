@@ -27,7 +27,7 @@ Result<void> trimMasterStore(const Operation& operation, const ServiceName& appl
   }
   const release::ReleaseStore store(operation.inventory().releases);
   CCTL_TRY(release::StoreListing listing, store.list(application));
-  std::ranges::sort(listing.releases, std::greater(), &ReleaseInfo::added);
+  std::ranges::sort(listing.releases, std::greater(), &release::ReleaseSummary::added);
   for (size_t i = kNewestKept; i < listing.releases.size(); ++i)
     if (const Version& version = listing.releases[i].version; !used.contains(version.str()))
       CCTL_CHECK(store.remove(application, version));

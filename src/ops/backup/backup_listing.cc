@@ -1,5 +1,6 @@
 #include "ops/backup/backup_listing.h"
 
+#include "base/append.h"
 #include "model/render/repository.h"
 #include "ops/backup/backup_origin.h"
 #include "ops/backup/backups.h"
@@ -34,6 +35,27 @@ Result<BackupSnapshots> snapshotsOf(Operation& operation, const Desired& desired
               id);
 }
 
+Result<std::vector<InstanceBackups>> backupsOfService(Operation& operation, const ServiceName& name,
+                                                      const Manifest& manifest,
+                                                      const std::string& origin) {
+  std::vector<InstanceBackups> all;
+  CCTL_TRY(const Snapshot seen, observeService(operation, name));
+  if (seen.desired.spec_digest.empty()) return all;
+  for (const Placed& where : placementOf(name, seen.desired)) {
+    if (manifest.isReplicaSet()) {
+      all.push_back({{repositoryOwner(manifest, where.instance), where.host},
+                     backupOfReplicaSet(reportsOf(membersOf(seen))),
+                     snapshotsOf(operation, seen.desired, where),
+                     origin});
+      break;
+    }
+    const protocol::InstanceStatus* status = seen.current(where.host, where.instance.index);
+    all.push_back({where, status != nullptr ? status->backup : std::nullopt,
+                   snapshotsOf(operation, seen.desired, where), origin});
+  }
+  return all;
+}
+
 }  // namespace
 
 Result<std::vector<InstanceBackups>> listBackups(Operation& operation, const std::string& service) {
@@ -41,22 +63,19 @@ Result<std::vector<InstanceBackups>> listBackups(Operation& operation, const std
   if (!operation.inventory().backups) return all;
   CCTL_TRY(const ServiceMap* deployed, servicesAsDeployed(operation));
   CCTL_TRY(const std::string origin, findBackupOrigin(operation));
-  for (const auto& [name, manifest] : *deployed) {
-    if (!manifest.backup || (!service.empty() && name.str() != service)) continue;
-    CCTL_TRY(const Snapshot seen, observeService(operation, name));
-    if (seen.desired.spec_digest.empty()) continue;
-    for (const Placed& where : placementOf(name, seen.desired)) {
-      if (manifest.isReplicaSet()) {
-        all.push_back({{repositoryOwner(manifest, where.instance), where.host},
-                       backupOfReplicaSet(reportsOf(membersOf(seen))),
-                       snapshotsOf(operation, seen.desired, where),
-                       origin});
-        break;
-      }
-      const protocol::InstanceStatus* status = seen.current(where.host, where.instance.index);
-      all.push_back({where, status != nullptr ? status->backup : std::nullopt,
-                     snapshotsOf(operation, seen.desired, where), origin});
-    }
+  std::vector<ServiceName> services;
+  for (const auto& [name, manifest] : *deployed)
+    if (manifest.backup && (service.empty() || name.str() == service)) services.push_back(name);
+  // Each listing runs restic on a host.
+  constexpr size_t kListingsAtOnce = 8;
+  std::vector<Result<std::vector<InstanceBackups>>> found(services.size());
+  operation.runtime().forEach(services.size(), kListingsAtOnce, [&](size_t i) {
+    Operation own = operation;
+    found[i] = backupsOfService(own, services[i], deployed->at(services[i]), origin);
+  });
+  for (const auto& one : found) {
+    CCTL_CHECK(one);
+    appendTo(all, *one);
   }
   return all;
 }

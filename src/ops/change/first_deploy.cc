@@ -20,7 +20,8 @@ std::string setOption(const Inventory& inventory, const ServiceName& application
     return " --set " + application.str();
   if (const auto stored = release::ReleaseStore(inventory.releases).list(application);
       version.empty() && stored && !stored->releases.empty())
-    version = std::ranges::max_element(stored->releases, {}, &ReleaseInfo::added)->version;
+    version =
+        std::ranges::max_element(stored->releases, {}, &release::ReleaseSummary::added)->version;
   return fmt::format(" --set {}={}", application, version.empty() ? "VERSION" : version.str());
 }
 

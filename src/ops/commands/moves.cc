@@ -7,8 +7,10 @@
 #include "ops/advice/refusals.h"
 #include "ops/change/carry_out.h"
 #include "ops/change/decide.h"
+#include "ops/core/command_snapshot.h"
 #include "ops/core/new_record.h"
 #include "ops/core/observe.h"
+#include "ops/core/recent_reads.h"
 #include "ops/engine/reconcile.h"
 #include "ops/placement/host_sizes.h"
 #include "ops/placement/occupancy.h"
@@ -16,7 +18,9 @@
 #include "ops/plan/handovers.h"
 #include "ops/plan/targets.h"
 #include "ops/rendering/deployed.h"
+#include "ops/state/read_sets.h"
 #include "protocol/staging.h"
+#include "registry/register_snapshot.h"
 
 namespace cctl::ops {
 namespace {
@@ -34,9 +38,14 @@ Result<RunSetting> asDeployed(Operation& operation, const ServiceMoves& moves) {
 
 // A canary stays a canary, so the moves of one service may need two rollouts.
 Result<void> splitByTarget(Operation& operation, std::vector<ServiceMoves>& services) {
+  std::vector<ServiceName> names;
+  names.reserve(services.size());
+  for (const ServiceMoves& all : services) names.push_back(all.service);
+  CCTL_TRY(auto batch, registry::RegisterSnapshot::take(operation.registers,
+                                                        registersOfServices({"desired/"}, names)));
   std::vector<ServiceMoves> parts;
   for (const ServiceMoves& all : services) {
-    CCTL_TRY(const Desired desired, readDesired(operation.registers, all.service));
+    CCTL_TRY(const Desired desired, readDesired(batch, all.service));
     std::map<RolloutTarget, std::vector<Move>> by_target;
     for (const Move& move : all.moves) by_target[targetOf(desired, move.id.index)].push_back(move);
     for (auto& [target, moves] : by_target) {
@@ -275,8 +284,11 @@ Result<void> carryOutMoves(Operation& operation, const MoveSettings& settings,
   }
   // A single rollout checks itself before it changes anything.
   Refusals refusals;
+  RecentReads recent(operation.runtime());
+  Operation checker = operation;
+  checker.recent = &recent;
   for (size_t i = 0; i < wanted.size() && wanted.size() > 1; ++i)
-    refusals.add(checkRollout(operation, withMoves(wanted[i], outcome.services[i])));
+    refusals.add(checkRollout(checker, withMoves(wanted[i], outcome.services[i])));
   if (const Result<void> checked = refusals.result(); !checked)
     outcome.error = checked.error();
   else
@@ -290,12 +302,17 @@ Result<void> removeOrphansOn(Operation& operation, const MoveSettings& settings,
                              const HostName& host, const std::string& only) {
   const auto report = reportOf(operation.fleet, host, only, operation.cancel);
   if (!report) return {};
-  CCTL_TRY(const AllDesired all, readAllDesired(operation.registers));
+  std::set<ServiceName> there;
+  for (const protocol::InstanceStatus& one : report->instances) there.emplace(one.service);
+  CCTL_TRY(const auto seen,
+           CommandSnapshot::read(operation, registersOfServices({"desired/", "endpoints/"},
+                                                                {there.begin(), there.end()})));
+  seen->askStatus({host}, there);
   RepairPolicy policy{{{}, false, {}, host}, settings.action, settings.lock_wait, settings.dry_run};
   policy.hosts = {host};
-  for (const auto& [service, desired] : all) {
-    if (ofService(report->instances, service).empty()) continue;
-    CCTL_TRY(const Snapshot snapshot, observeService(operation, service, policy.hosts));
+  for (const ServiceName& service : there) {
+    CCTL_TRY(const Snapshot snapshot, observeService(seen->operation(), service, policy.hosts));
+    if (snapshot.desired.version.empty() && snapshot.desired.placement.empty()) continue;
     // If the service is locked, whoever is at work there removes them.
     CCTL_TRY(const Reconciled done, reconcile(operation, snapshot, policy));
     if (!done.failures.empty())

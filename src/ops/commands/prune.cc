@@ -3,8 +3,10 @@
 #include <algorithm>
 
 #include "ops/artifacts/retention.h"
+#include "ops/core/command_snapshot.h"
 #include "ops/effects/effects.h"
 #include "ops/engine/transaction.h"
+#include "ops/state/read_sets.h"
 #include "protocol/releases.h"
 #include "release/release_store.h"
 #include "release/store_users.h"
@@ -56,14 +58,14 @@ Result<void> shareStore(const Operation& operation, const PruneRequest& request,
   return {};
 }
 
-Result<void> pruneAll(Operation& operation, const PruneRequest& request,
+Result<void> pruneAll(Operation& operation, const PruneRequest& request, bool prunes_store,
                       const protocol::Caller& caller, PruneOutcome& outcome) {
   const release::ReleaseStore store(operation.inventory().releases);
   const ServiceName name = operation.inventory().applicationOf(request.service);
   CCTL_TRY(release::StoreListing listing, store.list(name));
-  std::ranges::sort(listing.releases, {}, &ReleaseInfo::added);
+  std::ranges::sort(listing.releases, {}, &release::ReleaseSummary::added);
   std::vector<std::string> local;
-  for (const ReleaseInfo& info : listing.releases) local.push_back(info.version.str());
+  for (const release::ReleaseSummary& info : listing.releases) local.push_back(info.version.str());
   CCTL_TRY(Desired desired, readDesired(operation.registers, request.service));
   std::set<std::string> used = versionsToKeep(desired, {}, request.keep);
   for (const ServiceName& process : operation.inventory().processesOf(name)) {
@@ -87,37 +89,73 @@ Result<void> pruneAll(Operation& operation, const PruneRequest& request,
   on_hosts.dry_run = request.dry_run;
   on_hosts.caller = caller;
   std::map<std::string, std::string> needed = pruneHosts(operation, on_hosts, outcome);
-  if (!request.prunes_store) return {};
+  if (!prunes_store) return {};
   if (outcome.missed.empty()) CCTL_CHECK(shareStore(operation, request, used, local, needed));
   // What a host needs, the store keeps: it may have to be brought there again.
-  for (const ReleaseInfo& info : listing.releases) {
+  for (const release::ReleaseSummary& info : listing.releases) {
     const std::string& version = info.version.str();
     if (keep.contains(version) || !outcome.missed.empty()) continue;
-    outcome.items.push_back({"local store", version, 0, needed[version]});
-    for (const FileEntry& file : info.files) outcome.items.back().size += file.size;
+    outcome.items.push_back({"local store", version, info.size, needed[version]});
     if (needed[version].empty() && !request.dry_run) CCTL_CHECK(store.remove(name, info.version));
   }
   return {};
 }
 
-}  // namespace
-
-Result<PruneOutcome> prune(Operation& operation, const PruneRequest& request) {
-  operation.fleet.begin(allHosts(operation.inventory()), Need::kPlaced);
-  operation.fleet.awaitAll(allHosts(operation.inventory()));
+Result<PruneOutcome> pruneService(Operation& operation, const PruneRequest& request,
+                                  bool prunes_store) {
   PruneOutcome outcome;
   if (request.dry_run) {
     CCTL_CHECK(checkUnlocked(operation, {request.service}, request.lock_wait));
-    CCTL_CHECK(pruneAll(operation, request, operation.caller(0), outcome));
+    CCTL_CHECK(pruneAll(operation, request, prunes_store, operation.caller(0), outcome));
     return outcome;
   }
   // Under the lock, nobody begins to need what is about to go.
   const auto work = [&](Change& change) {
     const protocol::Caller caller = operation.caller(change.lease(request.service).token());
-    return pruneAll(operation, request, caller, outcome).map([] { return ChangeEnd(); });
+    return pruneAll(operation, request, prunes_store, caller, outcome).map([] {
+      return ChangeEnd();
+    });
   };
   CCTL_CHECK(runTransaction(operation, {"prune", {request.service}, request.lock_wait, ""}, work));
   return outcome;
+}
+
+}  // namespace
+
+std::vector<Result<PruneOutcome>> prune(Operation& operation,
+                                        const std::vector<PruneRequest>& requests) {
+  const std::vector<HostName> hosts = allHosts(operation.inventory());
+  operation.fleet.begin(hosts, Need::kPlaced);
+  operation.fleet.awaitAll(hosts);
+  std::map<ServiceName, std::vector<size_t>> by_application;
+  std::vector<ServiceName> services;
+  for (const PruneRequest& request : requests) {
+    by_application[operation.inventory().applicationOf(request.service)].push_back(services.size());
+    services.push_back(request.service);
+  }
+  // A dry run takes no lock, so one batch serves all services.
+  std::unique_ptr<CommandSnapshot> snapshot;
+  if (std::ranges::all_of(requests, &PruneRequest::dry_run)) {
+    auto read =
+        CommandSnapshot::read(operation, registersOfServices({"lock/", "desired/"}, services));
+    if (!read) return std::vector<Result<PruneOutcome>>(requests.size(), fail(read.error()));
+    snapshot = std::move(*read);
+  }
+  const std::vector<std::pair<ServiceName, std::vector<size_t>>> applications(
+      by_application.begin(), by_application.end());
+  std::vector<Result<PruneOutcome>> outcomes(requests.size());
+  const auto prune_application = [&](size_t at) {
+    Operation own = snapshot ? snapshot->operation() : operation;
+    const std::vector<size_t>& processes = applications[at].second;
+    Result<PruneOutcome> last;
+    for (const size_t i : processes) {
+      if (last) last = pruneService(own, requests[i], i == processes.back());
+      outcomes[i] = last;
+    }
+  };
+  operation.runtime().forEach(applications.size(), itemsAtOnce(operation.fleet, hosts.size()),
+                              prune_application);
+  return outcomes;
 }
 
 }  // namespace cctl::ops

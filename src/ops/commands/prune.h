@@ -2,6 +2,7 @@
 #pragma once
 
 #include <set>
+#include <vector>
 
 #include "ops/core/operation.h"
 
@@ -14,7 +15,6 @@ struct PruneRequest {
   bool dry_run = false;
   Millis lock_wait{0};
   std::set<std::string> other_clusters{};  // known to have the service, and the same store
-  bool prunes_store = true;                // false: another process of the application follows
 };
 
 struct PruneOutcome {
@@ -31,6 +31,9 @@ struct PruneOutcome {
 
 // Never what runs anywhere, is good to go back to, or has cores: hosts look themselves, at the
 // moment they remove.
-[[nodiscard]] Result<PruneOutcome> prune(Operation& operation, const PruneRequest& request);
+// Applications are pruned side by side, and the local store with the last process of each. A
+// failure skips the remaining processes of its application, which get the same error.
+std::vector<Result<PruneOutcome>> prune(Operation& operation,
+                                        const std::vector<PruneRequest>& requests);
 
 }  // namespace cctl::ops

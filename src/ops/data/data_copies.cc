@@ -6,12 +6,14 @@
 #include "ops/core/render.h"
 #include "ops/data/data_copy.h"
 #include "ops/state/data_owners.h"
+#include "ops/state/read_sets.h"
+#include "registry/register_snapshot.h"
 
 namespace cctl::ops {
 namespace {
 
 Result<std::vector<DataCopy>> copiesOn(Operation& operation, const HostConnection& host,
-                                       const std::string& service) {
+                                       const std::string& service, size_t at_once) {
   CCTL_TRY(const auto list, host.shim->call<protocol::DataList>(protocol::DataListRequest{service},
                                                                 Deadline::in(kRequestTimeout)));
   std::vector<DataCopy> copies;
@@ -25,14 +27,22 @@ Result<std::vector<DataCopy>> copiesOn(Operation& operation, const HostConnectio
       copy.is_set_aside = false;
       copy.is_owners = false;
     }
-    CCTL_TRY(copy.info, inspectData(operation, host.name, {ref, true, tag}));
+  }
+  std::vector<Result<protocol::DataInfo>> infos(copies.size());
+  operation.runtime().forEach(copies.size(), at_once, [&](size_t i) {
+    infos[i] = inspectData(operation, host.name,
+                           {list.copies[i].instance, true, list.copies[i].set_aside});
+  });
+  for (size_t i = 0; i < copies.size(); ++i) {
+    CCTL_TRY(copies[i].info, std::move(infos[i]));
   }
   return copies;
 }
 
-Result<std::map<int, HostName>> ownersOf(Operation& operation, const ServiceName& service) {
-  CCTL_TRY(const DataOwners recorded, readDataOwners(operation.registers, service));
-  CCTL_TRY(const Desired desired, readDesired(operation.registers, service));
+Result<std::map<int, HostName>> ownersOf(registry::Registers& registers,
+                                         const ServiceName& service) {
+  CCTL_TRY(const DataOwners recorded, readDataOwners(registers, service));
+  CCTL_TRY(const Desired desired, readDesired(registers, service));
   std::map<int, HostName> owners;
   for (const auto& [index, owner] : recorded) owners[index] = owner.host;
   for (const auto& [index, host] : desired.placement) owners[index] = HostName(host);
@@ -46,16 +56,29 @@ Result<DataListing> listData(Operation& operation, const std::string& service) {
   operation.fleet.begin(allHosts(inventory), Need::kShim);
   DataListing listing;
   const auto hosts = connectedOf(operation.fleet, allHosts(inventory), listing.missed);
+  // Each inspection takes one of a shim's 64 workers, which other commands need too.
+  constexpr size_t kMostOnOneHost = 16;
+  const size_t at_once = std::min(kMostOnOneHost, itemsAtOnce(operation.fleet, hosts.size()));
   const auto found = forEachOf<std::vector<DataCopy>>(
       operation.fleet, hosts,
-      [&](const HostConnection* host) { return copiesOn(operation, *host, service); });
+      [&](const HostConnection* host) { return copiesOn(operation, *host, service, at_once); });
+  std::vector<ServiceName> services;
+  for (const auto& copies : found)
+    for (const DataCopy& copy : copies.value_or(std::vector<DataCopy>()))
+      services.push_back(copy.where.instance.service);
+  std::optional<registry::RegisterSnapshot> records;  // without copies, it needs no quorum
+  if (!services.empty()) {
+    CCTL_TRY(records,
+             registry::RegisterSnapshot::take(
+                 operation.registers, registersOfServices({"data/", "desired/"}, services)));
+  }
   std::map<ServiceName, std::map<int, HostName>> owners;
   for (size_t i = 0; i < hosts.size(); ++i) {
     if (!found[i]) listing.missed.emplace(hosts[i]->name, found[i].error());
     for (DataCopy copy : found[i].value_or(std::vector<DataCopy>())) {
       const auto& [id, host] = copy.where;
       if (!owners.contains(id.service)) {
-        CCTL_TRY(owners[id.service], ownersOf(operation, id.service));
+        CCTL_TRY(owners[id.service], ownersOf(*records, id.service));
       }
       const std::map<int, HostName>& known = owners.at(id.service);
       if (!copy.is_owners && (copy.is_set_aside || known.contains(id.index)))

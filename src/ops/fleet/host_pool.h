@@ -15,6 +15,7 @@
 // events of event.h.
 #pragma once
 
+#include <algorithm>
 #include <functional>
 #include <map>
 #include <memory>
@@ -143,6 +144,13 @@ template <typename Item, typename Work>
 std::vector<Result<void>> doForEach(const HostPool& hosts, const std::vector<Item>& items,
                                     const Work& work) {
   return forEachOf<void>(hosts, items, work);
+}
+
+// How many items to work on at once, if that takes a thread for each item on each of `host_count`
+// hosts.
+inline size_t itemsAtOnce(const HostPool& hosts, size_t host_count) {
+  const size_t forks = hosts.forks();
+  return std::min(forks, 4 * forks / std::clamp<size_t>(host_count, 1, forks));
 }
 
 }  // namespace cctl::ops

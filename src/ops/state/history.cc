@@ -5,6 +5,7 @@
 
 #include "base/digest.h"
 #include "base/stored_format.h"
+#include "ops/state/read_sets.h"
 #include "registry/register_snapshot.h"
 
 namespace cctl::ops {
@@ -97,13 +98,11 @@ Result<Slot> readSlot(registry::Registers& registers, const ServiceName& service
 }
 
 // The head, the slot `next`, and up to `count` entries before it.
-Result<registry::RegisterSnapshot> readNewest(registry::Registers& registers,
-                                              const ServiceName& service, uint64_t next,
-                                              uint64_t count) {
+registry::ReadSet newestSlots(const ServiceName& service, uint64_t next, uint64_t count) {
   registry::ReadSet wanted{.keys = {headKey(service)}};
   for (uint64_t back = 0; back < next && back <= count; ++back)
     wanted.keys.insert(entryKey(service, next - back));
-  return registry::RegisterSnapshot::take(registers, wanted);
+  return wanted;
 }
 
 // A dependant follows each step of a command: that is told once, unless something else came between
@@ -174,8 +173,7 @@ Result<uint64_t> nextHistoryNumber(registry::Registers& registers, const Service
 
 std::map<ServiceName, uint64_t> nextHistoryNumbers(registry::Registers& registers,
                                                    const std::vector<ServiceName>& services) {
-  registry::ReadSet heads;
-  for (const ServiceName& service : services) heads.keys.insert(headKey(service));
+  const registry::ReadSet heads = registersOfServices({std::string(kHistoryPrefix)}, services);
   std::map<ServiceName, uint64_t> numbers;
   if (auto batch = registry::RegisterSnapshot::take(registers, heads))
     for (const ServiceName& service : services)
@@ -186,7 +184,9 @@ std::map<ServiceName, uint64_t> nextHistoryNumbers(registry::Registers& register
 Result<void> appendHistory(registry::Registers& live, HistoryEntry entry) {
   const std::string key = headKey(entry.service);
   for (int attempt = 0; attempt < 40; ++attempt) {
-    CCTL_TRY(auto registers, readNewest(live, entry.service, entry.number, kLookBack));
+    registry::ReadSet wanted = newestSlots(entry.service, entry.number, kLookBack);
+    if (entry.number > 0) wanted.to_write = {key, entryKey(entry.service, entry.number)};
+    CCTL_TRY(auto registers, registry::RegisterSnapshot::take(live, wanted));
     CCTL_TRY(const protocol::RegisterValue value, registers.read(key));
     CCTL_TRY(const Head head, decodeHead(key, value.value));
     if (std::exchange(entry.number, head.next) != head.next) continue;
@@ -259,7 +259,8 @@ Result<History> readHistory(registry::Registers& registers, const ServiceName& s
   CCTL_TRY(const protocol::RegisterValue value, registers.read(headKey(service)));
   CCTL_TRY(const Head head, decodeHead(headKey(service), value.value));
   const uint64_t kept = std::min({head.next - 1, kHistoryKept, limit});
-  CCTL_TRY(auto batch, readNewest(registers, service, head.next, kept));
+  CCTL_TRY(auto batch,
+           registry::RegisterSnapshot::take(registers, newestSlots(service, head.next, kept)));
   ChainReader reader(service);
   if (kept == head.next - 1) reader.expect("");
   for (uint64_t number = head.next - kept; number < head.next; ++number) {
@@ -273,6 +274,25 @@ Result<History> readHistory(registry::Registers& registers, const ServiceName& s
   auto uncounted = readSlot(batch, service, head.next);
   if (uncounted && uncounted->entry) reader.take(head.next, std::move(uncounted));
   return reader.done();
+}
+
+Result<std::vector<History>> readHistories(registry::Registers& registers,
+                                           const std::vector<ServiceName>& services,
+                                           uint64_t limit) {
+  CCTL_TRY(auto heads,
+           registry::RegisterSnapshot::take(
+               registers, registersOfServices({std::string(kHistoryPrefix)}, services)));
+  registry::ReadSet slots;
+  for (const ServiceName& service : services) {
+    CCTL_TRY(const uint64_t next, nextHistoryNumber(heads, service));
+    addRegisters(slots, newestSlots(service, next, std::min(kHistoryKept, limit)));
+  }
+  CCTL_TRY(auto batch, registry::RegisterSnapshot::take(heads, slots));
+  std::vector<History> all;
+  for (const ServiceName& service : services) {
+    CCTL_TRY(all.emplace_back(), readHistory(batch, service, limit));
+  }
+  return all;
 }
 
 Result<std::vector<ServiceName>> servicesWithHistory(registry::Registers& registers) {

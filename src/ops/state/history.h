@@ -59,6 +59,11 @@ struct History {
 [[nodiscard]] Result<History> readHistory(registry::Registers& registers,
                                           const ServiceName& service, uint64_t limit);
 
+// Those of several services, in their order. It takes two batches.
+[[nodiscard]] Result<std::vector<History>> readHistories(registry::Registers& registers,
+                                                         const std::vector<ServiceName>& services,
+                                                         uint64_t limit);
+
 // Services that have one, also those that are retired.
 [[nodiscard]] Result<std::vector<ServiceName>> servicesWithHistory(registry::Registers& registers);
 

@@ -19,6 +19,15 @@ registry::ReadSet registersOfEachService(const Inventory& inventory, const std::
 void addRegisters(registry::ReadSet& set, const registry::ReadSet& more) {
   set.keys.insert(more.keys.begin(), more.keys.end());
   set.prefixes.insert(more.prefixes.begin(), more.prefixes.end());
+  set.to_write.insert(more.to_write.begin(), more.to_write.end());
+}
+
+registry::ReadSet registersOfServices(const std::vector<std::string>& prefixes,
+                                      const std::vector<ServiceName>& services) {
+  registry::ReadSet set;
+  for (const std::string& prefix : prefixes)
+    for (const ServiceName& service : services) set.keys.insert(prefix + service.str());
+  return set;
 }
 
 registry::ReadSet allDesiredRegisters(const Inventory& inventory) {

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <string>
+#include <vector>
 
 #include "model/config/inventory.h"
 #include "registry/register.h"
@@ -10,6 +11,10 @@
 namespace cctl::ops {
 
 void addRegisters(registry::ReadSet& set, const registry::ReadSet& more);
+
+// PREFIX + SERVICE, for each of both.
+registry::ReadSet registersOfServices(const std::vector<std::string>& prefixes,
+                                      const std::vector<ServiceName>& services);
 
 // What readAllDesired() and readAllEndpoints() read.
 registry::ReadSet allDesiredRegisters(const Inventory& inventory);

@@ -59,7 +59,7 @@ Answer getReleases(const Call& call) {
   CCTL_TRY(const release::StoreListing stored,
            release::ReleaseStore(snapshot->inventory->releases)
                .list(snapshot->inventory->applicationOf(service)));
-  for (const ReleaseInfo& one : stored.releases) {
+  for (const release::ReleaseSummary& one : stored.releases) {
     KnownRelease& entry = known[one.version.str()];
     entry = {one.digest, true, entry.hosts, one.added};
   }

@@ -120,7 +120,7 @@ TEST_CASE_FIXTURE(Fixture, "what was added is loaded and listed as it was") {
   const auto listing = store.list(kSolver);
   REQUIRE(listing.has_value());
   std::vector<std::string> versions;
-  for (const ReleaseInfo& one : listing->releases) versions.push_back(one.version.str());
+  for (const ReleaseSummary& one : listing->releases) versions.push_back(one.version.str());
   CHECK(versions == std::vector<std::string>{"1.0.0", "1.9-rc1", "1.9", "1.9+b", "1.10"});
   CHECK(store.list(ServiceName("other"))->releases.empty());
   CHECK(store.list()->releases.size() == 5);
@@ -301,6 +301,25 @@ TEST_CASE_FIXTURE(Fixture, "a file in the store swapped for a link or a fifo is 
   REQUIRE(::unlink(file.c_str()) == 0);
   REQUIRE(::mkfifo(file.c_str(), 0600) == 0);
   CHECK_FALSE(store.openFile(info, info.files[1]).has_value());
+}
+
+TEST_CASE_FIXTURE(Fixture,
+                  "a listing takes the summary, and reads the list of files only without it") {
+  REQUIRE(add(sample()));
+  const ReleaseSummary whole = summarize(store.load(kSolver, kOne).value());
+  const std::string summary = release() + "/summary.json";
+  std::string text = readFile(summary).value();
+  text.replace(text.find(whole.digest), whole.digest.size(), "of-the-summary");
+  REQUIRE(replaceFile(summary, text, 0444, Sync::kNo));
+  const ReleaseSummary listed = store.list()->releases.at(0);
+  CHECK(listed.digest == "of-the-summary");
+  CHECK(listed.added == whole.added);
+  CHECK(listed.files == whole.files);
+  CHECK(listed.size == whole.size);
+  for (const char* damaged : {"", "{}", "[1]"}) {
+    REQUIRE(replaceFile(summary, damaged, 0444, Sync::kNo));
+    CHECK(store.list()->releases.at(0).digest == whole.digest);
+  }
 }
 
 TEST_CASE_FIXTURE(Fixture, "other things in the store's directory are left alone") {
