@@ -11,6 +11,7 @@
 #include "ops/checkout/digest_keys.h"
 #include "ops/checkout/git.h"
 #include "ops/checkout/inventory_commit.h"
+#include "ops/checkout/parsed_once.h"
 #include "ops/state/superseded.h"
 #include "ops/state/template_history.h"
 
@@ -98,19 +99,41 @@ void eraseTemplatesInUse(const Inventory& inventory, const ContentMemory& memory
       if (historyOfTemplate(memory, application, file).digest == digest) outdated.erase(file);
 }
 
-// Only the templates of the application of `service` count.
+// Templates do not count, because each application has its own copy.
 Result<ContentHistories> findOutdated(Operation& operation, const ServiceName& owner,
-                                      const CheckoutFiles& contents,
-                                      const ServiceName& service = {}) {
+                                      const CheckoutFiles& contents) {
   if (!hasCheckout(operation) || contents.empty()) return ContentHistories();
   CCTL_TRY(const ContentMemory memory, readContentMemory(operation.registers, owner));
   if (memory.key_id.empty()) return ContentHistories();
   CCTL_TRY(const DigestKey key, findDigestKey(operation, memory.key_id));
   if (key.id != memory.key_id) return ContentHistories();
-  const ServiceName own = operation.inventory().applicationOf(service);
-  return findUnseenFiles(
-      operation, key, memory, digestsOf(contents, key, memory),
-      [&](const ServiceName& application, const std::string&) { return application == own; });
+  return findUnseenFiles(operation, key, memory, digestsOf(contents, key, memory),
+                         [](const ServiceName&, const std::string&) { return false; });
+}
+
+// The outdated ones among cluster.yaml and the files of one service.
+Result<ContentHistories> findOutdatedOfService(Operation& operation, const ServiceName& service) {
+  if (!hasCheckout(operation)) return ContentHistories();
+  CCTL_TRY(const auto memory, recordedFiles(operation));
+  if (memory->key_id.empty()) return ContentHistories();
+  CCTL_TRY(const DigestKey key, findDigestKey(operation, memory->key_id));
+  if (key.id != memory->key_id) return ContentHistories();
+  const Inventory& inventory = operation.inventory();
+  const auto files = ownFiles(operation);
+  std::set<std::string> names = filesOfServices(inventory, {service});
+  names.insert(kClusterFile);
+  ContentDigests digests;
+  ContentMemory own;
+  for (const std::string& name : names) {
+    const auto file = files->find(name);
+    const bool is_template = file != files->end() && name.starts_with("inventory/templates/");
+    if (is_template)
+      own.entries[name] = historyOfTemplate(*memory, inventory.applicationOf(service), name);
+    else if (memory->entries.contains(name))
+      own.entries[name] = memory->entries.at(name);
+    digests[name] = file == files->end() ? "" : keyedDigest(key.secret, name, file->second);
+  }
+  return findUnseenChanges(operation, key, own, digests);
 }
 
 // Whether one of the files has content that the cluster has never recorded. False if the cluster
@@ -175,9 +198,9 @@ std::string variablesEntryOf(const ServiceName& name) { return "vars/" + name.st
 
 Result<bool> wasRecorded(Operation& operation, const std::string& entry, const ServiceName& name,
                          const std::string& digest) {
-  CCTL_TRY(ContentMemory memory, readContentMemory(operation.registers, {}));
-  CCTL_TRY(const DigestKey key, findDigestKey(operation, memory.key_id));
-  const ContentHistory& known = memory.entries[entry];
+  CCTL_TRY(const auto memory, recordedFiles(operation));
+  CCTL_TRY(const DigestKey key, findDigestKey(operation, memory->key_id));
+  const ContentHistory known = memory->entry(entry);
   const std::string keyed = keyedDigest(key.secret, name.str(), digest);
   return known.digest == keyed || std::ranges::count(known.earlier, keyed) > 0;
 }
@@ -205,10 +228,10 @@ Result<bool> differsInSharedInputs(Operation& operation, const Manifest& manifes
   if (manifest.backup) inputs.insert("backups");
   if (inventory.isIngress(manifest.service)) inputs.insert("ingress");
   if (inventory.isConsulAgent(manifest.service)) inputs.insert({"consul", "groups", "hosts"});
-  CCTL_TRY(const ContentMemory memory, readContentMemory(operation.registers, {}));
-  CCTL_TRY(const DigestKey key, findDigestKey(operation, memory.key_id));
+  CCTL_TRY(const auto memory, recordedFiles(operation));
+  CCTL_TRY(const DigestKey key, findDigestKey(operation, memory->key_id));
   ContentDigests unused;
-  return std::ranges::any_of(addSettingDigests(inventory, key, memory, unused),
+  return std::ranges::any_of(addSettingDigests(inventory, key, *memory, unused),
                              [&](const std::string& name) { return inputs.contains(name); });
 }
 
@@ -271,8 +294,8 @@ FileFilter sentFiles(const Inventory& inventory, const Sent& sent) {
 
 void prefetchDigestKey(Operation& operation) {
   if (!hasCheckout(operation)) return;
-  if (const auto memory = readContentMemory(operation.registers, {}))
-    (void)findDigestKey(operation, memory->key_id);
+  if (const auto memory = recordedFiles(operation))
+    (void)findDigestKey(operation, (*memory)->key_id);
 }
 
 Result<void> warnOfUndoing(Operation& operation, const ServiceName& service,
@@ -280,8 +303,7 @@ Result<void> warnOfUndoing(Operation& operation, const ServiceName& service,
   if (!hasCheckout(operation)) return {};
   const Inventory& inventory = operation.inventory();
   const std::set<std::string> own = filesOfServices(inventory, {service});
-  CCTL_TRY(const ContentHistories files,
-           findOutdated(operation, {}, filesOfCheckout(inventory), service));
+  CCTL_TRY(const ContentHistories files, findOutdatedOfService(operation, service));
   for (const auto& [name, known] : files) {
     const Manifest* manifest = inventory.findService(service);
     if (own.contains(name) || (name == kClusterFile && restores(operation, use, known)))
@@ -410,10 +432,10 @@ Result<void> recordJobFiles(Operation& operation, const Inventory& inventory,
 
 Result<JobFiles> compareWithLastJob(Operation& operation, const Inventory& inventory,
                                     const ServiceName& application) {
-  CCTL_TRY(ContentMemory memory, readContentMemory(operation.registers, {}));
-  const ContentHistory& known = memory.entries[specEntryOf(application)];
+  CCTL_TRY(const auto memory, recordedFiles(operation));
+  const ContentHistory known = memory->entry(specEntryOf(application));
   if (!known.by.starts_with("token:")) return JobFiles::kUnrelated;
-  CCTL_TRY(const DigestKey key, findDigestKey(operation, memory.key_id));
+  CCTL_TRY(const DigestKey key, findDigestKey(operation, memory->key_id));
   const std::string own =
       keyedDigest(key.secret, application.str(), manifestDigest(inventory, application));
   if (isNewContent(known, own)) return JobFiles::kUnrelated;
@@ -438,11 +460,10 @@ Result<void> checkSecretsCurrent(Operation& operation, const ServiceName& servic
 }
 
 Result<std::string> sendingMark(Operation& operation, const ServiceName& application) {
-  Result<ContentMemory> read = readContentMemory(operation.registers, {});
+  const auto read = recordedFiles(operation);
   if (!read && read.error().code != Code::kCorrupt) return fail(read.error());
-  ContentHistories entries = std::move(read).value_or(ContentMemory()).entries;
-  const ContentHistory& file = entries[manifestFileOf(application)];
-  const ContentHistory& spec = entries[specEntryOf(application)];
+  const ContentHistory file = read ? (*read)->entry(manifestFileOf(application)) : ContentHistory();
+  const ContentHistory spec = read ? (*read)->entry(specEntryOf(application)) : ContentHistory();
   // Builds before this record stored only the file. So the spec's first record does not change the
   // mark.
   return sha256Hex(fmt::format("{} {} {}", file.digest, formatTime(file.at),
@@ -480,8 +501,7 @@ Result<bool> hasMissedManifest(Operation& operation, const ServiceName& applicat
 Result<ChangesOfOthers> findReplacedFiles(Operation& operation, const Manifest& manifest) {
   const Inventory& inventory = operation.inventory();
   std::set<std::string> used = filesOfServices(inventory, {manifest.service});
-  CCTL_TRY(ContentHistories outdated,
-           findOutdated(operation, {}, filesOfCheckout(inventory), manifest.service));
+  CCTL_TRY(ContentHistories outdated, findOutdatedOfService(operation, manifest.service));
   if (outdated.contains(kClusterFile)) {
     CCTL_TRY(const bool matters, differsInSharedInputs(operation, manifest));
     if (matters) used.insert(kClusterFile);
@@ -538,8 +558,8 @@ Result<std::string> findUnsharedManifest(Operation& operation, const ServiceName
   if (!hasCheckout(operation)) return "";
   const Inventory& inventory = operation.inventory();
   const bool has_history = inventoryCommit(operation) && !gitIsShallow(inventory, operation.cancel);
-  CCTL_TRY(const ContentMemory memory, readContentMemory(operation.registers, {}));
-  for (const auto& [file, known] : memory.entries) {
+  CCTL_TRY(const auto memory, recordedFiles(operation));
+  for (const auto& [file, known] : memory->entries) {
     const ServiceName owner(std::filesystem::path(file).stem().string());
     if (file != manifestFileOf(owner) || known.digest.empty() || inventory.hasService(owner) ||
         !(service.str() + "-").starts_with(owner.str() + "-"))

@@ -123,11 +123,11 @@ ContentHistories findUnseenChanges(Operation& operation, const DigestKey& key,
     return hasSeenChange(operation, name, known) ||
            isProvenRevert(operation, key, name, known, digests.at(name));
   });
-  for (const auto& [name, known] : memory.entries)
-    if (const auto own = digests.find(name);
-        own != digests.end() && isNewContent(known, own->second) && !own->second.empty() &&
-        hasDiverged(operation, key, name, known))
-      found[name] = known;
+  for (const auto& [name, digest] : digests)
+    if (const auto known = memory.entries.find(name);
+        known != memory.entries.end() && isNewContent(known->second, digest) && !digest.empty() &&
+        hasDiverged(operation, key, name, known->second))
+      found[name] = known->second;
   return found;
 }
 

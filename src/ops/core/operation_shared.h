@@ -14,6 +14,7 @@
 #include <set>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "base/cancel.h"
@@ -52,6 +53,8 @@ class ReportedOnce {
   std::set<std::string> keys_;
 };
 
+struct ContentMemory;
+
 // What a command knows of the operator's checkout (checkout/checkout.h).
 struct CheckoutState {
   std::optional<Result<GitCommit>> commit;
@@ -60,8 +63,10 @@ struct CheckoutState {
   std::map<std::string, std::string> digest_keys;  // by ID
   std::map<std::string, bool> ancestors;  // by commit: whether the checkout descends from it
   std::map<std::string, bool> is_behind;  // see gitIsBehind()
-  std::map<std::string, std::vector<GitCommit>> logs;              // by file
-  std::map<std::string, std::map<std::string, std::string>> past;  // its files, by commit
+  std::map<std::string, std::vector<GitCommit>> logs;                  // by file
+  std::map<std::string, std::map<std::string, std::string>> past;      // its files, by commit
+  std::shared_ptr<const std::map<std::string, std::string>> files;     // see checkout/parsed_once.h
+  std::pair<uint64_t, std::shared_ptr<const ContentMemory>> recorded;  // with its revision
 };
 
 // The sizes of hosts, as far as a command has learned them (placement/host_sizes.h).

@@ -77,6 +77,11 @@ bool ContentHistory::isByPipeline(const Identity& who) const {
           by.find(fmt::format(" ({}/", who.pipeline)) != std::string::npos);
 }
 
+ContentHistory ContentMemory::entry(const std::string& name) const {
+  const auto found = entries.find(name);
+  return found == entries.end() ? ContentHistory() : found->second;
+}
+
 std::string keyedDigest(const std::string& key, const std::string& name,
                         const std::string& content) {
   const std::string text = name + '\0' + content;
@@ -119,9 +124,13 @@ std::string supersededKey(const ServiceName& service) {
   return service.empty() ? "superseded" : "superseded/" + service.str();
 }
 
+Result<ContentMemory> unpackContentMemory(protocol::RegisterValue stored) {
+  return unpackValue(std::move(stored)).and_then(decodeContentMemory);
+}
+
 Result<ContentMemory> readContentMemory(registry::Registers& registers,
                                         const ServiceName& service) {
-  return registers.read(supersededKey(service)).and_then(unpackValue).and_then(decodeContentMemory);
+  return registers.read(supersededKey(service)).and_then(unpackContentMemory);
 }
 
 Result<void> updateContentMemory(registry::Registers& registers, const ServiceName& service,

@@ -33,6 +33,7 @@ struct ContentMemory {
   std::string key_id{};
   ContentHistories entries{};
 
+  ContentHistory entry(const std::string& name) const;  // an empty one if there is none
   bool operator==(const ContentMemory&) const = default;
 };
 
@@ -54,6 +55,7 @@ std::string specEntryOf(const ServiceName& name);
 
 // The empty name stands for the inventory's files.
 std::string supersededKey(const ServiceName& service);
+[[nodiscard]] Result<ContentMemory> unpackContentMemory(protocol::RegisterValue stored);
 [[nodiscard]] Result<ContentMemory> readContentMemory(registry::Registers& registers,
                                                       const ServiceName& service);
 [[nodiscard]] Result<void> updateContentMemory(

@@ -9,24 +9,18 @@ std::string prefixOfUses(const std::string& file) {
   return "template/" + file.substr(file.rfind('/') + 1) + "/";
 }
 
-ContentHistory entryOrNone(const ContentMemory& memory, const std::string& name) {
-  const auto found = memory.entries.find(name);
-  return found == memory.entries.end() ? ContentHistory() : found->second;
-}
-
 }  // namespace
 
 ContentHistory historyOfTemplate(const ContentMemory& memory, const ServiceName& application,
                                  const std::string& file) {
   const std::string prefix = prefixOfUses(file);
   if (const auto own = memory.entries.find(prefix + application.str()); own != memory.entries.end())
-    return own->second.spec == entryOrNone(memory, specEntryOf(application)).digest
-               ? own->second
-               : entryOrNone(memory, file);
+    return own->second.spec == memory.entry(specEntryOf(application)).digest ? own->second
+                                                                             : memory.entry(file);
   // All uses of a file are recorded together, so this application has not had it.
   const auto other = memory.entries.lower_bound(prefix);
   const bool has_uses = other != memory.entries.end() && other->first.starts_with(prefix);
-  return has_uses ? ContentHistory() : entryOrNone(memory, file);
+  return has_uses ? ContentHistory() : memory.entry(file);
 }
 
 void rememberTemplates(const ContentMemory& before, ContentMemory& after,
@@ -38,7 +32,7 @@ void rememberTemplates(const ContentMemory& before, ContentMemory& after,
       if (!after.entries.contains(file)) continue;  // no command has sent it yet
       ContentHistory known = historyOfTemplate(before, application, file);
       if (sent.contains(specEntryOf(application))) rememberContent(known, digest, by, at, commit);
-      known.spec = entryOrNone(after, specEntryOf(application)).digest;
+      known.spec = after.entry(specEntryOf(application)).digest;
       after.entries[prefixOfUses(file) + application.str()] = std::move(known);
     }
 }
