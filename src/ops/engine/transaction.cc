@@ -43,6 +43,7 @@ registry::ReadSet registersOfChange(const Inventory& inventory, const ChangeRequ
   for (const ServiceName& service : request.services) {
     addRegisters(wanted, serviceRegisters(inventory, service));
     wanted.keys.insert("history/" + service.str());
+    wanted.to_write.insert({"desired/" + service.str(), "endpoints/" + service.str()});
   }
   for (const auto& [service, versions] : request.rollouts)
     wanted.keys.insert({commitsKey(service), releaseKey(service, Version(versions.from))});

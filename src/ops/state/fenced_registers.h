@@ -3,6 +3,7 @@
 
 #include <map>
 #include <mutex>
+#include <optional>
 #include <string>
 
 #include "ops/state/lock.h"
@@ -22,18 +23,16 @@ class FencedRegisters final : public registry::Registers {
   FencedRegisters(registry::Registers& snapshot, FencedRegisters& live)
       : behind_(snapshot), live_(&live) {}
 
-  [[nodiscard]] Result<protocol::RegisterValue> read(const std::string& key) override {
-    return behind_.read(key);
-  }
+  [[nodiscard]] Result<protocol::RegisterValue> read(const std::string& key) override;
   [[nodiscard]] Result<protocol::RegisterWriteReply> write(const std::string& key,
                                                            uint64_t expected,
                                                            JsonText value) override;
   [[nodiscard]] Result<std::vector<std::string>> list(const std::string& prefix) override {
     return behind_.list(prefix);
   }
-  [[nodiscard]] Result<registry::RegisterValues> readAll(const registry::ReadSet& wanted) override {
-    return behind_.readAll(wanted);
-  }
+  [[nodiscard]] Result<registry::RegisterValues> readAll(const registry::ReadSet& wanted) override;
+  // Only of a locked service's registers, which few others write, and only since its lock.
+  std::optional<protocol::RegisterValue> lastSeen(const std::string& key) override;
   size_t concurrency() const override { return behind_.concurrency(); }
 
   // Until release(), which must come before the lease ends.
@@ -43,10 +42,13 @@ class FencedRegisters final : public registry::Registers {
   Lease* leaseOn(const ServiceName& service);
 
  private:
+  void noteSeen(const std::string& key, const protocol::RegisterValue& value);
+
   registry::Registers& behind_;
   FencedRegisters* live_ = nullptr;
   std::mutex mutex_;
   std::map<std::string, Lease*> leases_;  // by service; guarded by mutex_
+  registry::RegisterValues seen_;         // guarded by mutex_
 };
 
 }  // namespace cctl::ops

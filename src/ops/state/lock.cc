@@ -166,10 +166,10 @@ Result<std::optional<LockState>> readLock(registry::Registers& registers,
 }
 
 Result<std::vector<LockState>> readAllLocks(registry::Registers& registers) {
-  CCTL_TRY(const std::vector<std::string> keys, registers.list(std::string(kLockPrefix)));
+  CCTL_TRY(const auto values, registers.readAll({.prefixes = {std::string(kLockPrefix)}}));
   std::vector<LockState> locks;
-  for (const std::string& key : keys) {
-    CCTL_TRY(auto lock, readLock(registers, key.substr(kLockPrefix.size())));
+  for (const auto& [key, value] : values) {
+    CCTL_TRY(auto lock, stateOf(key.substr(kLockPrefix.size()), value));
     if (lock) locks.push_back(std::move(*lock));
   }
   return locks;
@@ -186,10 +186,10 @@ Result<std::unique_ptr<Lease>> Lease::acquire(registry::Registers& registers,
                   {kHeartbeatEvery, is_dead});
   Millis patience = request.wait;
   std::optional<bool> is_recovery;
-  for (bool told = false;;) {
-    CCTL_TRY(
-        const registry::RegisterValues values,
-        registers.readAll({.keys = {lockKey(request.service), lockQueueKey(request.service)}}));
+  registry::ReadSet wanted{.keys = {lockKey(request.service), lockQueueKey(request.service)},
+                           .to_write = {lockKey(request.service)}};
+  for (bool told = false;; wanted.to_write.clear()) {
+    CCTL_TRY(const registry::RegisterValues values, registers.readAll(wanted));
     const protocol::RegisterValue& current = values.at(lockKey(request.service));
     CCTL_TRY(const auto ahead, request.queues && !request.force && request.takes_over.empty()
                                    ? queue.findAhead(values.at(lockQueueKey(request.service)))

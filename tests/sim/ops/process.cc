@@ -253,6 +253,7 @@ class SimProcess final : public OpenProcess, public ops::EventSink {
     const bool was_in_batch = std::exchange(in_batch_, true);
     auto values = Registers::readAll(wanted);
     in_batch_ = was_in_batch;
+    written_.insert(wanted.to_write.begin(), wanted.to_write.end());
     countRoundTrip("batch " + (wanted.keys.empty() ? "" : *wanted.keys.rbegin()));
     if (values && values->size() > wanted.keys.size()) countRoundTrip("listed keys");
     return values;
