@@ -18,6 +18,7 @@
 #include "model/parse/disk_files.h"
 #include "model/parse/load.h"
 #include "ops/etcd/etcd_cluster.h"
+#include "ops/fleet/kept_sessions.h"
 #include "ops/queries/outages.h"
 #include "ops/rendering/stand_ins.h"
 #include "ops/state/cluster_release.h"
@@ -180,6 +181,12 @@ ssh::SshPolicy Context::sshPolicy() {
   return policy;
 }
 
+Result<std::shared_ptr<ops::KeptSessions>> Context::keptSessions() {
+  if (kept_sessions_) return kept_sessions_;
+  CCTL_TRY(auto ssh_context, ssh::SshContext::create(sshPolicy()));
+  return kept_sessions_ = std::make_shared<ops::KeptSessions>(std::move(ssh_context));
+}
+
 Result<void> Context::checkLimitIsUsed() const {
   if (!globals_.limit.empty() && !heeds_limit_)
     return fail(
@@ -210,6 +217,9 @@ Result<ops::Fleet*> Context::fleet(bool force_bootstrap) {
   options.forks = static_cast<size_t>(globals_.forks);
   options.shim = shim_;
   options.policy = sshPolicy();
+  if (session_owner_ != nullptr) {
+    CCTL_TRY(options.kept, session_owner_->keptSessions());
+  }
   options.force_bootstrap = force_bootstrap;
   options.upgrades_cluster = upgrades_cluster_;
   options.dry_run = globals_.dry_run || only_looks_;

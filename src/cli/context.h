@@ -91,6 +91,8 @@ class Context {
   [[nodiscard]] Result<ops::HostPool*> hosts();
   // The same, for commands that need SSH sessions of their own. It fails with a backend.
   [[nodiscard]] Result<ops::Fleet*> fleet(bool force_bootstrap = false);
+  // Lets this context use the SSH sessions that `owner` keeps for all of its steps. Before fleet().
+  void shareSessionsOf(Context& owner) { session_owner_ = &owner; }
   // The hosts are looked at as by a dry run: no shim is placed or started. Before fleet().
   void onlyLook() { only_looks_ = true; }
   // A registry that was lost may be founded anew by this command. Before registers().
@@ -141,6 +143,7 @@ class Context {
   [[nodiscard]] Result<void> checkLimitIsUsed() const;
   [[nodiscard]] Result<void> ask(const std::string& question, int terminal);
   ssh::SshPolicy sshPolicy();
+  [[nodiscard]] Result<std::shared_ptr<ops::KeptSessions>> keptSessions();
   void tellLeftOut(const std::vector<Problem>& problems);
   Inventory withStandIns(Inventory usable);
 
@@ -167,6 +170,8 @@ class Context {
   std::shared_ptr<Remote> remote_;
   std::shared_ptr<const Inventory> inventory_;
   std::shared_ptr<ops::HostPool> backend_hosts_;
+  Context* session_owner_ = nullptr;
+  std::shared_ptr<ops::KeptSessions> kept_sessions_;
   std::unique_ptr<ops::Fleet> fleet_;
   std::unique_ptr<ops::FleetAcceptors> acceptors_;
   std::unique_ptr<registry::QuorumRegisters> registers_;

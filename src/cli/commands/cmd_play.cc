@@ -191,13 +191,14 @@ class Player {
     }
   }
 
-  // A step has connections of its own: those of the one before may be gone.
+  // A step shares only the SSH sessions with the others.
   std::unique_ptr<Context> stepContext(const PlayStep& step, StepResult& result) {
     Globals globals = context_.globals();
     globals.yes |= step.asks;  // it was, before the first step
     auto own = std::make_unique<Context>(
         globals, fmt::format("{}: {}", context_.typed(), step.name), context_.shim(),
         context_.cancel(), StepHook(), context_.backend());
+    own->shareSessionsOf(context_);
     own->setAdviceIn(adviceInResultsOf(step.operation));
     if (context_.json()) own->capture(&result.output);
     return own;

@@ -9,6 +9,7 @@
 #include "ops/fleet/absent_shim.h"
 #include "ops/fleet/address_to_publish.h"
 #include "ops/fleet/connect_errors.h"
+#include "ops/fleet/kept_sessions.h"
 #include "ops/fleet/other_cluster.h"
 #include "ops/fleet/silent_shim.h"
 #include "transport/bootstrap.h"
@@ -33,7 +34,8 @@ bool needsHome(const std::string& root) { return !root.empty() && root[0] == '~'
 Result<std::unique_ptr<Fleet>> Fleet::create(const Inventory& inventory, FleetOptions options,
                                              EventSink& events, const CancelToken* cancel) {
   std::unique_ptr<Fleet> fleet(new Fleet(inventory, std::move(options), events, cancel));
-  CCTL_TRY(fleet->context_, ssh::SshContext::create(fleet->options_.policy));
+  const FleetOptions& own = fleet->options_;
+  CCTL_TRY(fleet->context_, own.kept ? own.kept->context() : ssh::SshContext::create(own.policy));
   return fleet;
 }
 
@@ -144,10 +146,12 @@ void Fleet::connectOne(const HostName& name, Slot& slot) {
   const auto before = std::chrono::steady_clock::now();
   slot.connection->name = name;
   const Host* host = inventory_.findHost(name);
+  if (options_.kept) options_.kept->lend(*slot.connection, &ending_);
   const Result<void> outcome =
       host ? connect(*host, slot, slot.serves_rollback ? &closing_ : &ending_)
            : Result<void>(fail(Code::kBadInput, "{}: not a host of this inventory", name));
   if (!outcome) slot.error = outcome.error();
+  if (options_.kept) options_.kept->keep(*slot.connection);
   slot.connection->took =
       std::chrono::duration_cast<Millis>(std::chrono::steady_clock::now() - before);
 }

@@ -33,6 +33,8 @@ bool hasNoShim(const Error& error);
 // Whether the shim is from an older build than this one, and so is due for an upgrade.
 bool isOlderShim(const protocol::HelloReply& hello);
 
+class KeptSessions;
+
 struct FleetOptions {
   size_t forks = 64;  // connections being made at one time
   ShimImage shim;
@@ -42,7 +44,8 @@ struct FleetOptions {
   // Places and starts nothing: kPlaced is as kShim, and a host where a look over SSH finds no shim,
   // or one that does not run, has one that answers as if it were new there (HostConnection::bare).
   bool dry_run = false;
-  bool upgrades_cluster = false;  // it replaces the shims of an older cluster too
+  bool upgrades_cluster = false;         // it replaces the shims of an older cluster too
+  std::shared_ptr<KeptSessions> kept{};  // if set, its context stands in for `policy`
 };
 
 class Fleet final : public HostPool {

@@ -2,6 +2,7 @@
 
 import json
 import os
+import re
 import unittest
 
 from harness import TOP, Cluster, namespaces_permitted, wait_for
@@ -136,6 +137,28 @@ class Play(unittest.TestCase):
         gone = self.playbook("play: x\nsteps: [{wait: {file: /nowhere, on: host1, timeout: 300ms, interval: 100ms}}]\n")
         self.assertIn("not so within 300ms: /nowhere is there on host1: exit status 1 on host1",
                       self.cluster.run("play", gone, check=2).stderr)
+
+    def test_steps_share_a_login_while_it_lasts(self):
+        book = self.playbook("""
+            play: logins
+            steps:
+              - {exec: {hosts: host2, command: "echo $SSH_CONNECTION >>.logins"}}
+              - {exec: {hosts: host2, command: "echo $SSH_CONNECTION >>.logins; echo noted"}}
+              - {wait: {file: /tmp/booted, on: host1, interval: 100ms}}
+              - {exec: {hosts: host2, command: "echo $SSH_CONNECTION >>.logins; cat .logins"}}
+        """)
+        playing = self.cluster.start("play", book)
+        self.assertTrue(any("noted" in line for line in playing.stdout))
+        self.cluster.bed.kill(2)
+        self.cluster.bed.boot(2)
+        self.cluster.await_host(2)
+        self.cluster.bed.exec(1, "touch", "/tmp/booted")
+        out, err = playing.communicate(timeout=60)
+        self.assertEqual(playing.returncode, 0, err)
+        first, second, after_boot = re.findall(r"[\d.]+ (\d+) [\d.]+ \d+", out)
+        self.assertEqual(first, second)
+        self.assertNotEqual(second, after_boot)
+        self.cluster.run("sync")
 
     def test_refused_before_the_first_step(self):
         touch = "exec: {hosts: all, command: 'touch /tmp/first'}"
