@@ -101,10 +101,11 @@ std::string shellVariableIn(const std::string& text) {
 class ServiceChecker {
  public:
   ServiceChecker(const Inventory& inventory, const Manifest& manifest, bool services_read,
-                 Problems& problems, Problems& warnings)
+                 HostShapes& shapes, Problems& problems, Problems& warnings)
       : inventory_(inventory),
         manifest_(manifest),
         services_read_(services_read),
+        shapes_(shapes),
         problems_(problems),
         warnings_(warnings) {}
 
@@ -121,8 +122,8 @@ class ServiceChecker {
     checkSecrets();
     checkEnvironment();
     checkVarsFor(inventory_, manifest_, problems_, warnings_);
-    checkTemplateNames(inventory_, manifest_, problems_);
-    checkSectionValues(inventory_, manifest_, warnings_);
+    checkTemplateNames(inventory_, manifest_, shapes_, problems_);
+    checkSectionValues(inventory_, manifest_, shapes_, warnings_);
     checkServiceLimits(inventory_, manifest_, problems_);
   }
 
@@ -147,8 +148,8 @@ class ServiceChecker {
     Problems known;  // reported when the manifest was read
     for (const auto& [name, where] : readNodeSets(*hosts, "place.hosts", known))
       if (inventory_.findHost(HostName(name)) == nullptr)
-        problems_.add(
-            unknownHost(inventory_, "place.hosts", name, where, "add it to hosts in cluster.yaml"));
+        reportUnknownHost(inventory_, "place.hosts", name, where, "add it to hosts in cluster.yaml",
+                          problems_);
   }
 
   void checkSpread() {
@@ -166,9 +167,7 @@ class ServiceChecker {
 
   void checkMinServing() {
     const int least = manifest_.upgrade.min_serving;
-    const Place& place = manifest_.place;
-    const int count = place.count.value_or(
-        place.per_host * static_cast<int>(eligibleHosts(inventory_, manifest_).size()));
+    const int count = instanceCount(inventory_, manifest_);
     const Location where = placeOf(manifest_, {"upgrade", "min_serving"});
     if (least > 0 && manifest_.isJob())
       problems_.add(where, "upgrade.min_serving: a job serves no clients", "remove it");
@@ -191,12 +190,11 @@ class ServiceChecker {
                       fmt::format("depends_on: {} is a job and has no endpoints", item.text()),
                       "remove it from depends_on");
       if (other != nullptr || !item.isScalar() || !services_read_) continue;
-      problems_.add(
-          item.where(),
-          fmt::format("depends_on: there is no service \"{}\"", printable(item.text())),
-          spellingHint(item.text(), keysOf(inventory_.services),
-                       item.text() == kConsulService ? "add `consul` to cluster.yaml"
-                                                     : "add its manifest to services/"));
+      problems_.add(item.where(),
+                    fmt::format("depends_on: there is no service \"{}\"", printable(item.text())),
+                    spellingHint(item.text(), keysOf(inventory_.services),
+                                 item.text() == kConsulService ? "add `consul` to cluster.yaml"
+                                                               : "add its manifest to services/"));
     }
   }
 
@@ -253,6 +251,7 @@ class ServiceChecker {
   const Inventory& inventory_;
   const Manifest& manifest_;
   const bool services_read_;
+  HostShapes& shapes_;
   Problems& problems_;
   Problems& warnings_;
 };
@@ -355,8 +354,9 @@ void checkUnusedTemplates(const Inventory& inventory, Problems& warnings) {
 
 void checkInventory(const Inventory& inventory, bool services_read, Problems& problems,
                     Problems& warnings) {
+  HostShapes shapes(inventory);
   for (const auto& [name, manifest] : inventory.services)
-    ServiceChecker(inventory, manifest, services_read, problems, warnings).check();
+    ServiceChecker(inventory, manifest, services_read, shapes, problems, warnings).check();
   const Variables variables = variablesOf(inventory, nullptr);
   checkSecretVariables(inventory.secrets, variables, problems);
   checkCycles(inventory, problems);

@@ -9,45 +9,8 @@
 namespace cctl {
 namespace {
 
-// A shape has the names in a value, but none of its texts. Values of one shape define the same
-// names for a template, so one sample of each shape is enough.
-std::string shapeOf(const Node& node) {
-  if (node.isSequence()) return node.items().empty() ? "[]" : "[" + shapeOf(node.items()[0]) + "]";
-  if (!node.isMap()) return "s";
-  std::string shape = "{";
-  for (const Node::Member& member : node.members())
-    shape += member.key + ":" + shapeOf(member.value) + ",";
-  return shape + "}";
-}
-
-std::string shapeOf(const Vars& vars) {
-  std::string shape;
-  for (const auto& [name, value] : vars) shape += ";" + name + "=" + shapeOf(value);
-  return shape;
-}
-
-std::string shapeOfHost(const Inventory& inventory, const Manifest& manifest, const Host& host) {
-  std::string shape;
-  for (const auto& [label, value] : host.labels) shape += label + ",";
-  for (const std::string& group : host.groups)
-    if (inventory.group_vars.contains(group)) shape += ";" + group;
-  shape += shapeOf(host.vars);
-  for (const SelectedVars& entry : manifest.vars_for)
-    if (entry.hosts.contains(host.name)) shape += "|" + shapeOf(entry.vars);
-  return shape;
-}
-
 template <typename Item>
 using ByShape = std::map<std::string, std::vector<Item>>;
-
-ByShape<HostName> hostsByShape(const Inventory& inventory, const Manifest& manifest,
-                               const std::vector<HostName>& hosts) {
-  ByShape<HostName> shapes;
-  for (const HostName& name : hosts)
-    if (const Host* host = inventory.findHost(name))
-      shapes[shapeOfHost(inventory, manifest, *host)].push_back(name);
-  return shapes;
-}
 
 ByShape<InstanceId> instancesByShape(const Inventory& inventory, const Manifest& manifest) {
   const int count = manifest.vars_for.empty() ? 1 : std::max(instanceCount(inventory, manifest), 1);
@@ -82,29 +45,12 @@ struct NameFailure {
   std::set<InstanceId> instances;
 };
 
-// YAML 1.1 and many people read these as false, but in a section they are texts and so true.
-bool looksFalse(const Node& node) {
-  constexpr std::string_view kWords[] = {"no", "No", "NO", "off", "Off", "OFF", "0"};
-  return !node.quoted() && std::ranges::count(kWords, node.text()) > 0;
-}
-
-bool anyLooksFalse(const Vars& vars) {
-  return std::ranges::any_of(vars,
-                             [](const auto& one) { return hasScalar(one.second, looksFalse); });
-}
-
 // One host of each shape, and one instance for each host and entry with a doubtful value.
-std::set<std::pair<HostName, int>> samplesForSections(const Inventory& inventory,
-                                                      const Manifest& manifest) {
+std::set<std::pair<HostName, int>> samplesForSections(const Manifest& manifest,
+                                                      HostShapes& shapes) {
   std::set<std::pair<HostName, int>> samples;
-  for (const auto& [shape, hosts] :
-       hostsByShape(inventory, manifest, eligibleHosts(inventory, manifest))) {
-    std::set<Location> definitions;
-    for (const HostName& name : hosts)
-      if (const Host& host = inventory.hosts.at(name);
-          definitions.insert(anyLooksFalse(host.vars) ? host.where : Location()).second)
-        samples.emplace(name, 0);
-  }
+  const auto sorted = shapes.ofEligibleHosts(manifest);
+  for (const HostName& name : sorted->section_samples) samples.emplace(name, 0);
   if (samples.empty()) return samples;
   const HostName any_host = samples.begin()->first;
   for (const SelectedVars& entry : manifest.vars_for)
@@ -117,10 +63,12 @@ std::set<std::pair<HostName, int>> samplesForSections(const Inventory& inventory
 }  // namespace
 
 // Without a host to run on, which is reported elsewhere, it reports what fails on every host.
-void checkTemplateNames(const Inventory& inventory, const Manifest& manifest, Problems& problems) {
-  auto hosts = hostsByShape(inventory, manifest, eligibleHosts(inventory, manifest));
-  const bool is_placed = !hosts.empty();
-  if (!is_placed) hosts = hostsByShape(inventory, manifest, inventory.host_order);
+void checkTemplateNames(const Inventory& inventory, const Manifest& manifest, HostShapes& shapes,
+                        Problems& problems) {
+  auto sorted = shapes.ofEligibleHosts(manifest);
+  const bool is_placed = !sorted->hosts.empty();
+  if (!is_placed) sorted = shapes.ofAllHosts(manifest);
+  const ByShape<HostName>& hosts = sorted->hosts;
   const ByShape<InstanceId> instances = instancesByShape(inventory, manifest);
 
   std::map<std::pair<Location, std::string>, NameFailure> failures;
@@ -147,10 +95,11 @@ void checkTemplateNames(const Inventory& inventory, const Manifest& manifest, Pr
   }
 }
 
-void checkSectionValues(const Inventory& inventory, const Manifest& manifest, Problems& warnings) {
+void checkSectionValues(const Inventory& inventory, const Manifest& manifest, HostShapes& shapes,
+                        Problems& warnings) {
   std::set<const Node*> reported;
   RenderInput input = sampleInput(inventory, manifest);
-  for (const auto& [host, index] : samplesForSections(inventory, manifest)) {
+  for (const auto& [host, index] : samplesForSections(manifest, shapes)) {
     input.host = host;
     input.index = index;
     for (const auto& [path, node] : sectionVariables(input))

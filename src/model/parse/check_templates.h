@@ -3,13 +3,16 @@
 #pragma once
 
 #include "model/config/inventory.h"
+#include "model/parse/host_shapes.h"
 
 namespace cctl {
 
 // Reports each unknown name, with the hosts or instances that lack it unless all do.
-void checkTemplateNames(const Inventory& inventory, const Manifest& manifest, Problems& problems);
+void checkTemplateNames(const Inventory& inventory, const Manifest& manifest, HostShapes& shapes,
+                        Problems& problems);
 
 // Warns of a value such as `no` that decides a section, where it counts as true.
-void checkSectionValues(const Inventory& inventory, const Manifest& manifest, Problems& warnings);
+void checkSectionValues(const Inventory& inventory, const Manifest& manifest, HostShapes& shapes,
+                        Problems& warnings);
 
 }  // namespace cctl

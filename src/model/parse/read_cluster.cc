@@ -15,6 +15,7 @@
 #include "model/parse/read_views.h"
 #include "model/parse/reader.h"
 #include "model/parse/schema.h"
+#include "model/parse/unknown_names.h"
 
 namespace cctl {
 namespace {
@@ -204,19 +205,22 @@ class ClusterReader {
     const Node* node = map_.require("hosts", "`hosts: {host[1-3]: {}}`");
     if (node == nullptr) return;
     MapReader hosts(*node, "cluster:hosts", problems_);
-    for (const Node::Member& member : node->members()) readHostSet(member);
+    size_t names = 0;
+    for (const Node::Member& member : node->members()) {
+      const auto set = expandNodeSet(member.key);
+      if (!set) {
+        problems_.add(member.where, "hosts: " + set.error().message);
+        continue;
+      }
+      names += set->size();
+      if (names > kMaxHosts)
+        return problems_.add(member.where, fmt::format("hosts: more than {}", kMaxHosts),
+                             "split the cluster");
+      const Host common = readHost(member, set->size());
+      for (const std::string& name : *set) addHost(name, common, member.where);
+    }
     if (hosts.ok() && node->members().empty())
       problems_.add(node->where(), "hosts: there are none", "add one, like `host1: {}`");
-  }
-
-  void readHostSet(const Node::Member& member) {
-    const auto names = expandNodeSet(member.key);
-    if (!names) return problems_.add(member.where, "hosts: " + names.error().message);
-    if (inventory_.hosts.size() + names->size() > kMaxHosts)
-      return problems_.add(member.where, fmt::format("hosts: more than {}", kMaxHosts),
-                           "split the cluster");
-    const Host common = readHost(member, names->size());
-    for (const std::string& name : *names) addHost(name, common, member.where);
   }
 
   void addHost(const std::string& name, Host host, const Location& where) {
@@ -276,6 +280,7 @@ class ClusterReader {
     const Node* node = map_.find("groups");
     if (node == nullptr) return;
     MapReader groups(*node, "cluster:groups", problems_);
+    size_t names = 0;
     for (const Node::Member& member : node->members()) {
       if (!checkGroupName(member)) continue;
       const Node* members = &member.value;
@@ -286,7 +291,8 @@ class ClusterReader {
           inventory_.group_vars[member.key] = readVars(*vars, map.nameOf("vars"), problems_);
         map.finish();
       }
-      if (members != nullptr) addGroup(member.key, *members);
+      if (members != nullptr) names += addGroup(member.key, *members);
+      if (!checkNameTotal(names, member.where, "groups", problems_)) return;
     }
   }
 
@@ -302,9 +308,11 @@ class ClusterReader {
     return false;
   }
 
-  void addGroup(const std::string& group, const Node& node) {
+  // Returns how many names it has read.
+  size_t addGroup(const std::string& group, const Node& node) {
     std::vector<HostName>& members = inventory_.groups[group];
-    for (const auto& [name, where] : readNodeSets(node, "groups." + group, problems_)) {
+    const auto names = readNodeSets(node, "groups." + group, problems_);
+    for (const auto& [name, where] : names) {
       const auto host = inventory_.hosts.find(HostName(name));
       if (host == inventory_.hosts.end()) {
         reportUnknownHost(where, "groups." + group, name);
@@ -312,13 +320,12 @@ class ClusterReader {
       }
       if (host->second.groups.insert(group).second) members.push_back(host->first);
     }
+    return names.size();
   }
 
   void reportUnknownHost(const Location& where, const std::string& what, const std::string& name) {
-    std::vector<std::string> known;
-    for (const HostName& host : inventory_.host_order) known.push_back(host.str());
-    problems_.add(where, fmt::format("{}: there is no host \"{}\"", what, printable(name)),
-                  spellingHint(name, known, "add it to hosts, or remove it here"));
+    cctl::reportUnknownHost(inventory_, what, name, where, "add it to hosts, or remove it here",
+                            problems_);
   }
 
   void readRegistry() {
@@ -458,6 +465,7 @@ Vars readVars(const Node& node, std::string_view what, Problems& problems) {
 std::vector<std::pair<std::string, Location>> readNodeSets(const Node& node, std::string_view what,
                                                            Problems& problems) {
   std::vector<std::pair<std::string, Location>> names;
+  if (problems.size() > kMaxProblems) return names;  // no further one would be shown
   std::vector<const Node*> items{&node};
   if (!node.isScalar() || node.isNull())
     items = readList(node, what, "[host1, \"host[2-3]\"]", problems)
@@ -472,6 +480,15 @@ std::vector<std::pair<std::string, Location>> readNodeSets(const Node& node, std
     for (const std::string& name : *expanded) names.emplace_back(name, item->where());
   }
   return names;
+}
+
+bool checkNameTotal(size_t names, const Location& where, std::string_view what,
+                    Problems& problems) {
+  constexpr size_t kMaxNamesOfKey = 1'000'000;
+  if (names > kMaxNamesOfKey)
+    problems.add(where, fmt::format("{}: more than {} host names in all", what, kMaxNamesOfKey),
+                 "use fewer or smaller sets");
+  return names <= kMaxNamesOfKey;
 }
 
 void readCluster(const Node& node, const std::string& directory, Inventory& inventory,

@@ -85,7 +85,11 @@ std::vector<SelectedVars> readVarsFor(const Node& node, Problems& problems) {
                  "write like [{hosts: [host1], vars: {cache: 8G}}]");
   std::vector<SelectedVars> entries;
   entries.reserve(node.items().size());
-  for (const Node& item : node.items()) entries.push_back(readSelectedVars(item, problems));
+  size_t names = 0;
+  for (const Node& item : node.items()) {
+    names += entries.emplace_back(readSelectedVars(item, problems)).hosts.size();
+    if (!checkNameTotal(names, item.where(), "vars_for", problems)) break;
+  }
   return entries;
 }
 
@@ -100,8 +104,8 @@ void checkVarsFor(const Inventory& inventory, const Manifest& manifest, Problems
     std::vector<HostName> outside;
     for (const auto& [host, where] : entry.hosts) {
       if (inventory.findHost(host) == nullptr && where.file.starts_with(inventory.directory + "/"))
-        problems.add(unknownHost(inventory, "vars_for.hosts", host.str(), where,
-                                 "name hosts of cluster.yaml, and no groups"));
+        reportUnknownHost(inventory, "vars_for.hosts", host.str(), where,
+                          "name hosts of cluster.yaml, and no groups", problems);
       else if (!eligible.contains(host))
         outside.push_back(host);
     }

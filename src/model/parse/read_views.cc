@@ -7,6 +7,7 @@
 #include "model/core/node_set.h"
 #include "model/parse/reader.h"
 #include "model/parse/schema.h"
+#include "model/parse/unknown_names.h"
 
 namespace cctl {
 namespace {
@@ -282,8 +283,10 @@ std::vector<HostName> readHostsOrGroups(const Node& node, std::string_view what,
       wanted.insert(HostName(name));
     } else {
       std::vector<std::string> known;
-      for (const HostName& host : inventory.host_order) known.push_back(host.str());
-      for (const auto& [other, members] : inventory.groups) known.push_back(other);
+      if (isWorthSpellingHint(problems)) {
+        known = keysOf(inventory.hosts);
+        for (const auto& [other, members] : inventory.groups) known.push_back(other);
+      }
       problems.add(where,
                    fmt::format("{}: there is no host or group \"{}\"", what, printable(name)),
                    spellingHint(name, known, "add it to hosts, or remove it here"));

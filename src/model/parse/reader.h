@@ -43,5 +43,7 @@ std::vector<TemplateText> readCommand(
 // A list of node sets, or one as a single value; each name is checked as a host name.
 std::vector<std::pair<std::string, Location>> readNodeSets(const Node& node, std::string_view what,
                                                            Problems& problems);
+// For a key with many node sets, which have `names` so far. False if the reader must stop.
+bool checkNameTotal(size_t names, const Location& where, std::string_view what, Problems& problems);
 
 }  // namespace cctl

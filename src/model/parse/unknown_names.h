@@ -3,6 +3,7 @@
 
 #include <fmt/format.h>
 
+#include <cstddef>
 #include <string>
 #include <string_view>
 #include <type_traits>
@@ -27,10 +28,19 @@ std::vector<std::string> keysOf(const Map& map) {
   return keys;
 }
 
-inline Problem unknownHost(const Inventory& inventory, std::string_view key,
-                           const std::string& name, const Location& where, const char* advice) {
-  return {where, fmt::format("{}: there is no host \"{}\"", key, printable(name)),
-          spellingHint(name, keysOf(inventory.hosts), advice)};
+// A hint compares the name with that of every host, and one node set can have 10,000 unknown names.
+// So only the first problems get one.
+inline bool isWorthSpellingHint(const Problems& problems) {
+  constexpr size_t kMostHints = 50;
+  return problems.size() < kMostHints;
+}
+
+inline void reportUnknownHost(const Inventory& inventory, std::string_view key,
+                              const std::string& name, const Location& where, const char* advice,
+                              Problems& problems) {
+  problems.add(
+      where, fmt::format("{}: there is no host \"{}\"", key, printable(name)),
+      isWorthSpellingHint(problems) ? spellingHint(name, keysOf(inventory.hosts), advice) : advice);
 }
 
 }  // namespace cctl

@@ -6,6 +6,7 @@
 #include <random>
 
 #include "model/config/spec.h"
+#include "model/parse/host_shapes.h"
 #include "model/parse/init_files.h"
 #include "model/place/rules.h"
 #include "model/render/render.h"
@@ -219,6 +220,36 @@ TEST_CASE("mutated inventories load or are refused with a place, and never crash
     REQUIRE(std::clock() - start < 20 * CLOCKS_PER_SEC);
   }
   CHECK(loaded_count > kRounds / 40);
+}
+
+TEST_CASE("the reader stops at the limits of node sets, and goes on to no later one") {
+  const auto many = [](const char* line) {
+    std::string lines;
+    for (int i = 0; i < 5'000; ++i) lines += fmt::format(fmt::runtime(line), i);
+    return lines;
+  };
+  const auto hosts = load("cluster: c\nhosts:\n" + many("  n{}-[1-6000]: {{}}\n")).problems;
+  REQUIRE(hosts.size() == 1);
+  CHECK(hosts[0].message == "hosts: more than 10000");
+
+  const std::string head = "cluster: c\nhosts:\n  n[1-10000]: {}\ngroups:\n";
+  const auto groups = load(head + many("  g{}: n[1-10000]\n")).problems;
+  REQUIRE(groups.size() == 1);
+  CHECK(groups[0].message == "groups: more than 1000000 host names in all");
+
+  const auto unknown = load(head + many("  g{}: m[10001-20000]\n")).problems;
+  CHECK(unknown.back().hint == "add it to hosts, or remove it here");
+}
+
+TEST_CASE("the hosts of a group are sorted by shape once, unless a manifest adds to their shapes") {
+  const Inventory inventory = mustLoad(kCluster, kManifest);
+  Manifest manifest = inventory.services.begin()->second;
+  HostShapes shapes(inventory);
+  const auto first = shapes.ofEligibleHosts(manifest);
+  CHECK(first->hosts.size() == 1);
+  CHECK(shapes.ofEligibleHosts(manifest) == first);
+  manifest.vars_for.emplace_back().hosts[HostName("host2")] = {};
+  CHECK(shapes.ofEligibleHosts(manifest)->hosts.size() == 2);
 }
 
 TEST_CASE("large files are read or refused in reasonable CPU time") {
