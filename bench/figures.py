@@ -13,6 +13,7 @@ class Options:
     quick: bool = False  # fewer repetitions, shorter windows: to see that it works
     only: tuple = ()  # parts of a bench by name; empty: all
     keep: bool = False  # leave the temporary directory
+    seed: int | None = None  # for generated inputs; None: a new one
 
     def wants(self, part: str) -> bool:
         return not self.only or part in self.only

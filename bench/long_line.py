@@ -10,11 +10,12 @@ CLIENT, SERVER = 0, 1
 
 
 class Line:
-    """It counts connections, and the longest chain of messages that each left after the one before had arrived."""
+    """It counts connections, bytes, and the longest chain of messages that each left after the one before had arrived."""
 
     def __init__(self, round_trip: float) -> None:
         self.round_trip = round_trip  # in seconds
         self.connections = 0
+        self.carried = 0  # bytes, in both directions
         self.chain = [0, 0]  # the longest that has reached each side
 
     @property
@@ -29,6 +30,7 @@ class Line:
         loop, sent, delay = asyncio.get_running_loop(), 0.0, self.round_trip / 2
         with contextlib.suppress(ConnectionError):
             while data := await reader.read(1 << 16):
+                self.carried += len(data)
                 sent = max(sent, loop.time()) + len(data) / BYTES_PER_SECOND
                 loop.call_at(sent + delay, deliver, data, self.chain[1 - receiver] + 1)
         loop.call_at(sent + 2 * delay + 0.001, writer.close)

@@ -1,6 +1,7 @@
-"""The benchmarks install what they need."""
+"""The benchmarks install what they need, and cover every command."""
 
 import os
+import re
 import runpy
 import shutil
 import subprocess
@@ -10,6 +11,14 @@ import unittest
 from pathlib import Path
 
 TOP = Path(__file__).resolve().parents[2]
+
+
+class WideTest(unittest.TestCase):
+    def test_each_command_has_an_entry_or_a_reason_for_none(self):
+        table = (TOP / "src/model/commands/command_table.cc").read_text()
+        wide = runpy.run_path(str(TOP / "bench/wide/entries.py"))
+        self.assertCountEqual([*{entry.row for entry in wide["ENTRIES"]}, *wide["WITHOUT_ENTRY"]],
+                              re.findall(r'\.name = "(.+?)"', table))
 
 
 class NewCloneTest(unittest.TestCase):
