@@ -9,6 +9,9 @@
 
 namespace cctl::registry {
 
+// A read always fetches a smaller value, so that it shows if a member's copy was altered.
+inline constexpr size_t kLeastOmittedValue = 1'500;
+
 // ---- one attempt -----------------------------------------------------------------------------
 
 template <typename Rules>
@@ -30,7 +33,8 @@ std::vector<Send> BasicAttempt<Rules>::enterRead() {
   request.act = AcceptorAct::kRead;
   request.key = goal_.key;
   known_ = view_.known.find(goal_.key);
-  if (known_.state) request.ballot = known_.accepted;
+  if (known_.state && known_.state->value.text.size() >= kLeastOmittedValue)
+    request.ballot = known_.accepted;
   round_ = Round(view_.membership(), std::move(request));
   return round_.begin(view_);
 }

@@ -203,6 +203,8 @@ CCTL_WORLD::act(Client& client) {
     goal.expected = client.known[key];
     if (random_.percent(10) && goal.expected > 0) --goal.expected;
     if (!random_.percent(15)) goal.value.text = std::to_string(++values_);
+    if (!goal.value.isNull() && random_.percent(30))
+      goal.value.text = fmt::format("\"{:{}}\"", values_, kLeastOmittedValue);
   }
   begin(client, std::move(goal));
 }
