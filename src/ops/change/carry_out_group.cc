@@ -37,6 +37,7 @@
 #include "ops/plan/host_fault.h"
 #include "ops/plan/rollback_targets.h"
 #include "ops/ports/peers.h"
+#include "ops/rendering/deployed.h"
 #include "ops/runs/deploy_hooks.h"
 #include "ops/runs/one_off.h"
 #include "ops/serving_checks/dependent_minimum.h"
@@ -118,7 +119,11 @@ bool isStatelessRollback(const GroupRun& run) {
 // Uploads take no lock, and what is refused here leaves nothing in the history.
 Result<ChangeRequest> prepareBeforeLock(GroupRun& run) {
   run.operation.events.phase("connecting to the hosts");
-  CCTL_TRY(const auto snapshot, connectFor(run.operation, run.wanted));
+  registry::ReadSet releases;
+  for (const WantedService& one : run.wanted.services)
+    if (!one.isMove()) releases.keys.insert(releaseKey(one.service, one.version));
+  releases.to_write = releases.keys;
+  CCTL_TRY(const auto snapshot, connectFor(run.operation, run.wanted, std::move(releases)));
   Operation& observer = snapshot->operation();
   CCTL_TRY(Seen seen, observeAndCheck(run, observer, Depth::kPlacement));
   const auto may_be_refused = [&](const WantedService& one) {
@@ -223,8 +228,17 @@ Result<void> prepareHosts(GroupRun& run, Change& change, const WantedService& wa
   Operation& operation = run.operation;
   std::set<HostName> hosts = operation.inventory().hostsWithViews();
   hosts.insert(planned.intent.hosts.begin(), planned.intent.hosts.end());
-  if (!planned.plan.empty())
-    pushHostSettings(change.observer(), inUseAmong(operation.fleet, hosts), run.wanted.settings);
+  Operation observer = change.observer();
+  const auto push_settings = [&] {
+    pushHostSettings(observer, inUseAmong(observer.fleet, hosts), run.wanted.settings);
+  };
+  // requireMinServing() looks for the dependents of a service that serves.
+  const auto read_dependents = [&] {
+    const std::optional<ServiceState>& before = planned.plan.before;
+    if (!planned.intent.allows_degraded && before && !before->serving.empty())
+      std::ignore = servicesAsDeployed(operation);
+  };
+  if (!planned.plan.empty()) runTogether(operation, {push_settings, read_dependents});
   if ((wanted.from_checkout || operation.secrets.runs_sources) && !planned.plan.empty() &&
       !planned.intent.isRollback() && wanted.service.str() != kMasterService) {
     const std::vector<HostName> targets = hostsOf(planned.intent.reachable());

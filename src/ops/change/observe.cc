@@ -263,11 +263,11 @@ Staging stagingOf(const WantedService& wanted, const SeenPlacement& placement,
           .has_new_hosts = placement.before != placement.intent.instances};
 }
 
-Result<std::unique_ptr<CommandSnapshot>> connectFor(Operation& operation, const Wanted& wanted) {
+Result<std::unique_ptr<CommandSnapshot>> connectFor(Operation& operation, const Wanted& wanted,
+                                                    registry::ReadSet registers) {
   const Inventory& inventory = operation.inventory();
   std::vector<ServiceName> services;
   std::vector<HostName> hosts = inventory.registry_hosts;
-  registry::ReadSet registers;
   for (const WantedService& one : wanted.services) {
     if (!one.hasSpec()) continue;
     // A source may ask for a passphrase, or fail.

@@ -8,8 +8,10 @@
 namespace cctl::ops {
 
 // Connects, and reads the services' registers in one batch. Observe through the result's operation.
+// The snapshot also has `registers`.
 [[nodiscard]] Result<std::unique_ptr<CommandSnapshot>> connectFor(Operation& operation,
-                                                                  const Wanted& wanted);
+                                                                  const Wanted& wanted,
+                                                                  registry::ReadSet registers = {});
 
 // Each has the parts of the one before it.
 enum class Depth {

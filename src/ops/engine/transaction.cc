@@ -45,8 +45,10 @@ registry::ReadSet registersOfChange(const Inventory& inventory, const ChangeRequ
     wanted.keys.insert("history/" + service.str());
     wanted.to_write.insert({"desired/" + service.str(), "endpoints/" + service.str()});
   }
-  for (const auto& [service, versions] : request.rollouts)
+  for (const auto& [service, versions] : request.rollouts) {
     wanted.keys.insert({commitsKey(service), releaseKey(service, Version(versions.from))});
+    wanted.to_write.insert(commitsKey(service));
+  }
   return wanted;
 }
 

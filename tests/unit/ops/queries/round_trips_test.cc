@@ -4,9 +4,13 @@
 #include <algorithm>
 #include <cstdlib>
 
+#include "ops/commands/prune.h"
+#include "ops/data/data_copies.h"
 #include "ops/queries/status_feed.h"
 #include "ops/queries/status_snapshots.h"
+#include "ops/state/history.h"
 #include "protocol/listeners.h"
+#include "protocol/releases.h"
 #include "protocol/runs.h"
 #include "protocol/traffic.h"
 #include "protocol/visit.h"
@@ -66,7 +70,7 @@ TEST_CASE("round trips: commands keep their budgets, whatever other services the
                                                            {apply(), 24},
                                                            {deploy("web", "1"), 34},
                                                            {restart("web"), 73},
-                                                           {deploy("web", "2"), 78}};
+                                                           {deploy("web", "2"), 65}};
   for (const auto& budget : budgets) {
     std::string listed;
     std::vector<size_t> counts;
@@ -78,6 +82,69 @@ TEST_CASE("round trips: commands keep their budgets, whatever other services the
     CHECK(counts[1] == counts[0]);
     CHECK(counts[3] == counts[2]);
   }
+}
+
+Command listing(const char* text, const std::function<bool(ops::Operation&)>& list) {
+  return {text, [list](ops::Operation& operation) {
+            return Report{list(operation) ? Verdict::kDone : Verdict::kFailed};
+          }};
+}
+
+TEST_CASE("round trips: a listing takes none for each service") {
+  const auto services = [](ops::Operation& operation) {
+    return ops::servicesWithHistory(operation.registers).value();
+  };
+  const std::vector<Command> listings = {
+      listing("history",
+              [&](ops::Operation& operation) {
+                return ops::readHistories(operation.registers, services(operation), 20).has_value();
+              }),
+      listing("data list",
+              [](ops::Operation& operation) { return ops::listData(operation, "").has_value(); }),
+      listing("release prune --dry-run", [&](ops::Operation& operation) {
+        std::vector<ops::PruneRequest> requests;
+        for (const ServiceName& one : services(operation))
+          requests.push_back({.service = one, .dry_run = true});
+        return std::ranges::all_of(ops::prune(operation, requests),
+                                   [](const auto& one) { return one.has_value(); });
+      })};
+  std::vector<World> worlds = {distantWorld(1, false), distantWorld(9, false)};
+  for (World& world : worlds) {
+    protocol::DataList data;
+    for (const std::string& service : world.keysBelow("desired/"))
+      data.copies.push_back({{service, 0}});
+    for (auto& [name, host] : world.hosts) {
+      host.answerWith<protocol::DataListRequest>(
+          [data](auto&, const auto&) { return Result<protocol::DataList>(data); });
+      host.answerWith<protocol::PruneRequest>(
+          [](auto&, const auto&) { return Result<protocol::PruneReply>(); });
+    }
+  }
+  for (const Command& command : listings) {
+    std::string listed;
+    const size_t of_few = countRoundTrips(worlds[0], command, listed);
+    const size_t of_many = countRoundTrips(worlds[1], command, listed);
+    INFO(listed);
+    CHECK(of_few <= 15);
+    CHECK(of_many == of_few);
+  }
+}
+
+TEST_CASE("round trips: the requests of a drain's dry run grow in proportion to its moves") {
+  const auto cost_of = [](int services) {
+    World world(2);
+    for (int i = 0; i < services; ++i) {
+      world.putService(fmt::format("s{}", i), "{group: all, count: 2}");
+      mustRun(world, deploy(fmt::format("s{}", i), "1"));
+    }
+    ops::DrainRequest request;
+    request.host = HostName("host2");
+    request.dry_run = true;
+    const Outcome outcome = run(world, drain(request));
+    REQUIRE(outcome.done());
+    return outcome.bytes_sent;
+  };
+  CHECK(cost_of(16) <= cost_of(4) * 9 / 2);
 }
 
 struct WithImageReleases {
