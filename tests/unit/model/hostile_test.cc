@@ -237,7 +237,8 @@ TEST_CASE("the reader stops at the limits of node sets, and goes on to no later 
   REQUIRE(groups.size() == 1);
   CHECK(groups[0].message == "groups: more than 1000000 host names in all");
 
-  const auto unknown = load(head + many("  g{}: m[10001-20000]\n")).problems;
+  const auto unknown =
+      load("cluster: c\nhosts: {m1: {}}\ngroups:\n" + many("  g{}: m[10001-20000]\n")).problems;
   CHECK(unknown.back().hint == "add it to hosts, or remove it here");
 }
 
