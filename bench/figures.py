@@ -56,7 +56,7 @@ def times(value, factor):
     return None if value is None else factor * value
 
 
-def number(value):
+def number(value: float | None) -> str:
     """Three digits that count."""
     if value is None:
         return "-"
@@ -69,7 +69,7 @@ def ratio(value, base):
     return "-" if value is None or not base else f"{number(value / base)}x"
 
 
-def print_table(rows):
+def print_table(rows: list[list[str]]) -> None:
     """The first row is the head; the first column is words, the others are numbers."""
     widths = [max(len(row[i]) for row in rows) for i in range(len(rows[0]))]
     for at, row in enumerate(rows):

@@ -10,7 +10,7 @@ CLIENT, SERVER = 0, 1
 
 
 class Line:
-    """It counts connections, bytes, and the longest chain of messages that each left after the one before had arrived."""
+    """It counts connections, bytes, and the longest chain of messages that each left after the last had arrived."""
 
     def __init__(self, round_trip: float) -> None:
         self.round_trip = round_trip  # in seconds

@@ -110,6 +110,18 @@ std::optional<Problem> checkEndpointSize(const Inventory& inventory, const Manif
   largest.state = EndpointState::kUnhealthy;  // the longest state name
   for (const Port& port : manifest.ports)
     largest.ports[port.name] = port.fixed.value_or(inventory.ports.last);
+  const size_t own_bytes = dumpJson(toJson(largest)).size() + 1;  // with its comma
+  // Compression removes all that repeats. This bounds the rest, even for random host names.
+  const size_t own_packed =
+      kPackedBytesPerEndpoint +
+      kPackedBytesPerPort * countPorts(manifest, [](const Port& port) { return port.isAuto(); });
+  const auto most_with = [&](size_t bytes_of_host) {
+    return std::min((kMaxEndpointBytes - 1) / (own_bytes + bytes_of_host),
+                    kMaxPackedEndpointBytes / (own_packed + bytes_of_host));
+  };
+  // Most services fit on any hosts, and need no look at each.
+  constexpr size_t kLongestNameAndAddress = 128;
+  if (count <= most_with(kLongestNameAndAddress + address.size())) return std::nullopt;
   size_t host_bytes = 0;
   for (const HostName& name : hosts) {
     const Host* host = inventory.findHost(name);
@@ -117,13 +129,7 @@ std::optional<Problem> checkEndpointSize(const Inventory& inventory, const Manif
         (host != nullptr ? host->publishedAddress().value_or(address) : address).size();
     host_bytes = std::max(host_bytes, name.str().size() + ip);
   }
-  const size_t each = dumpJson(toJson(largest)).size() + host_bytes + 1;  // with its comma
-  // Compression removes all that repeats. This bounds the rest, even for random host names.
-  const size_t packed_each =
-      host_bytes + kPackedBytesPerEndpoint +
-      kPackedBytesPerPort * countPorts(manifest, [](const Port& port) { return port.isAuto(); });
-  const size_t most =
-      std::min((kMaxEndpointBytes - 1) / each, kMaxPackedEndpointBytes / packed_each);
+  const size_t most = most_with(host_bytes);
   if (count <= most) return std::nullopt;
   return Problem{manifest.place.where,
                  fmt::format("place: the endpoints of {} instances may not fit into the registry, "

@@ -3,8 +3,10 @@
 #include <algorithm>
 #include <set>
 #include <string_view>
+#include <utility>
 
 #include "model/place/placement.h"
+#include "model/render/variables.h"
 
 namespace cctl {
 namespace {
