@@ -209,7 +209,7 @@ class PreStop(SharedCluster):
         self.assertEqual((stopped["exit"], stopped["failures"]), (2, []))
         self.assertIn("timed out after 200ms", stopped["unclean_stops"][0]["problem"])
         self.assertEqual(len(self.c.endpoints("stubborn")), 1)
-        self.assertEqual(self.c.json("history", "stubborn")["entries"][-1]["ending"], "partial")
+        self.assertEqual(self.c.json("history", "stubborn")["entries"][-1]["outcome"], "partial")
 
     def test_a_failure_holds_up_no_other_service(self):
         self.deploy("base")
