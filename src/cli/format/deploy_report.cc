@@ -129,7 +129,7 @@ std::string deployResult(const ops::DeployRequest& request, const ops::DeployOut
           what, took, request.service);
     case Code::kFailed:
       return fmt::format(
-          "{}: failed after {}, and was not rolled back; the finished instances stay; see "
+          "{}: failed after {}, and was not rolled back, except for the instances that failed; see "
           "'clusterctl status {}'\n",
           what, took, request.service);
     default:

@@ -211,7 +211,7 @@ class RolloutTest(Scenarios):
         self.deployed("stays", "batch: 1, observe: 1s, drain: 1s")
         self.release_that_dies("stays", "index == 1")
         done = self.c.run("deploy", "stays", "1.1.0", "--no-rollback", check=5)
-        self.assertIn("not rolled back", done.stdout)
+        self.assertIn("not rolled back, except for the instances that failed", done.stdout)
         self.assertEqual(self.c.versions("stays"), ["1.0.0", "1.0.0", "1.1.0"])
         self.c.run("deploy", "stays", "1.0.0")
         self.assertEqual(self.c.versions("stays"), ["1.0.0"] * 3)
