@@ -183,6 +183,11 @@ ssh::SshPolicy Context::sshPolicy() {
   return policy;
 }
 
+void Context::closeKeptSessions() {
+  if (kept_sessions_)
+    kept_sessions_ = std::make_shared<ops::KeptSessions>(kept_sessions_->context());
+}
+
 Result<std::shared_ptr<ops::KeptSessions>> Context::keptSessions() {
   if (kept_sessions_) return kept_sessions_;
   CCTL_TRY(auto ssh_context, ssh::SshContext::create(sshPolicy()));

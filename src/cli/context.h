@@ -93,6 +93,7 @@ class Context {
   [[nodiscard]] Result<ops::Fleet*> fleet(bool force_bootstrap = false);
   // Lets this context use the SSH sessions that `owner` keeps for all of its steps. Before fleet().
   void shareSessionsOf(Context& owner) { session_owner_ = &owner; }
+  void closeKeptSessions();
   // The hosts are looked at as by a dry run: no shim is placed or started. Before fleet().
   void onlyLook() { only_looks_ = true; }
   // A registry that was lost may be founded anew by this command. Before registers().

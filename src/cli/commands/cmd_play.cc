@@ -191,14 +191,18 @@ class Player {
     }
   }
 
-  // A step shares only the SSH sessions with the others.
+  // A step shares only the SSH sessions with the others. The command of an `exec` may change who
+  // can log in, and with which groups, or test that. So it and the next step each log in anew.
   std::unique_ptr<Context> stepContext(const PlayStep& step, StepResult& result) {
     Globals globals = context_.globals();
     globals.yes |= step.asks;  // it was, before the first step
     auto own = std::make_unique<Context>(
         globals, fmt::format("{}: {}", context_.typed(), step.name), context_.shim(),
         context_.cancel(), StepHook(), context_.backend());
-    own->shareSessionsOf(context_);
+    if (step.operation == "exec")
+      context_.closeKeptSessions();
+    else
+      own->shareSessionsOf(context_);
     own->setAdviceIn(adviceInResultsOf(step.operation));
     if (context_.json()) own->capture(&result.output);
     return own;

@@ -2,7 +2,6 @@
 
 import json
 import os
-import re
 import unittest
 
 from harness import TOP, Cluster, namespaces_permitted, wait_for
@@ -138,26 +137,38 @@ class Play(unittest.TestCase):
         self.assertIn("not so within 300ms: /nowhere is there on host1: exit status 1 on host1",
                       self.cluster.run("play", gone, check=2).stderr)
 
-    def test_steps_share_a_login_while_it_lasts(self):
-        book = self.playbook("""
-            play: logins
-            steps:
-              - {exec: {hosts: host2, command: "echo $SSH_CONNECTION >>.logins"}}
-              - {exec: {hosts: host2, command: "echo $SSH_CONNECTION >>.logins; echo noted"}}
-              - {wait: {file: /tmp/booted, on: host1, interval: 100ms}}
-              - {exec: {hosts: host2, command: "echo $SSH_CONNECTION >>.logins; cat .logins"}}
-        """)
-        playing = self.cluster.start("play", book)
-        self.assertTrue(any("noted" in line for line in playing.stdout))
+    def play_until_waiting(self, *later_steps):
+        """Returns a playbook that has logged in to host2, and the function that lets it go on."""
+        steps = [{"check": {"file": "/etc/passwd", "on": "host2"}, "name": "logged in"},
+                 {"wait": {"file": "/tmp/go-on", "on": "host1", "interval": "100ms"}, "name": "waiting"}, *later_steps]
+        playing = self.cluster.start("play", self.playbook(json.dumps({"play": "logins", "steps": steps})))
+        self.assertTrue(any("waiting" in line for line in playing.stderr))
+
+        def go_on():
+            self.cluster.bed.exec(1, "touch", "/tmp/go-on")
+            self.addCleanup(self.cluster.bed.exec, 1, "rm", "/tmp/go-on")
+            _, err = playing.communicate(timeout=60)
+            return playing.returncode, err
+        return go_on
+
+    def test_steps_share_a_login_up_to_an_exec(self):
+        go_on = self.play_until_waiting({"check": {"file": "/etc/passwd", "on": "host2"}},
+                                        {"exec": {"hosts": "host1", "command": "true"}, "name": "got here"},
+                                        {"check": {"file": "/etc/passwd", "on": "host2"}})
+        keys = "~deploy/.ssh/authorized_keys"
+        self.cluster.bed.exec(2, f"mv {keys} {keys}.old")
+        self.addCleanup(self.cluster.bed.exec, 2, f"mv {keys}.old {keys}")
+        code, err = go_on()
+        self.assertNotEqual(code, 0)
+        self.assertRegex(err, "(?s)got here.*permission denied")
+
+    def test_a_step_logs_in_again_after_a_reboot(self):
+        go_on = self.play_until_waiting({"check": {"file": "/etc/passwd", "on": "host2"}})
         self.cluster.bed.kill(2)
         self.cluster.bed.boot(2)
         self.cluster.await_host(2)
-        self.cluster.bed.exec(1, "touch", "/tmp/booted")
-        out, err = playing.communicate(timeout=60)
-        self.assertEqual(playing.returncode, 0, err)
-        first, second, after_boot = re.findall(r"[\d.]+ (\d+) [\d.]+ \d+", out)
-        self.assertEqual(first, second)
-        self.assertNotEqual(second, after_boot)
+        code, err = go_on()
+        self.assertEqual(code, 0, err)
         self.cluster.run("sync")
 
     def test_refused_before_the_first_step(self):
