@@ -1,10 +1,10 @@
 // The proposer's side of the registry's consensus (CASPaxos), as pure state machines: what happened
 // in; messages to send and a time to be woken out. docs/registry.md says why they are right.
 //
-//   View        what a process knows: the membership, ballots and values seen. Shared by its
-//   operations Attempt     one attempt on one register, under one ballot Operation   attempts with
-//   back-off until the outcome is known or the time is up Listing     the keys, as the union over a
-//   quorum
+//   View        what a process knows: the membership, ballots and values. Shared by its operations
+//   Attempt     one attempt on one register, under one ballot
+//   Operation   attempts with back-off until the outcome is known or the time is up
+//   Listing     the keys, as the union over a quorum
 //
 // How to run an Operation (a Listing is run the same way):
 //   actions = operation.start(now)

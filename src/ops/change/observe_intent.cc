@@ -6,6 +6,7 @@
 #include "base/append.h"
 #include "model/config/unset_keys.h"
 #include "model/render/render.h"
+#include "model/render/secret_uses.h"
 #include "model/render/variables.h"
 #include "ops/backup/restore_plan.h"
 #include "ops/change/observe_placement.h"

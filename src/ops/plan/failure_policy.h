@@ -18,7 +18,7 @@
 // clang-format on
 //
 //   (1) --no-rollback: stop.  (2) --skip-unreachable: any.  (3) --skip-unreachable: skip, unless
-//   the host refuses the release or fails `check`.
+//   the host refuses the release or fails `check`. max_failures and max_unreachable default to 0.
 //
 // Before a plan, a failure changes no instance:
 // - More of its hosts than max_unreachable are unreachable: exit 4 until the command gets
@@ -33,9 +33,11 @@
 //   back to, so that instance stays down.
 // - *Undo* rolls every batch back, in all processes of an application (exit 3). It exits 5 if an
 //   old process that served does not come back, or if it keeps an instance: one that was down and
-//   serves now, the last that serves, or one on a lost host.
-// - *Stop* finishes the current batch, and keeps the earlier ones. It exits as within the budget,
-//   or 5 for --no-rollback.
+//   serves now, the last that serves, or one that it has changed on a host that is now lost.
+// - *Stop* finishes the current batch, and begins no other. Each failed instance is still rolled
+//   back alone, also with --no-rollback, and the others keep their change. It exits as within the
+//   budget, or 5 for --no-rollback.
+// - A failed `pre_stop` is no failure of an instance. The plan goes on, and exit 0 becomes 2.
 // - A host is *lost* once a step gets no answer from it. A shim that answers no ping gets one
 //   deadline, or 20 s in a recovery. A host that fails after its own batch ends no plan, and is
 //   only reported (exit 4). If the old process on a lost host still accepts connections and the
@@ -48,9 +50,15 @@
 //
 // After a plan, nothing is undone: a failed `post_deploy` exits 2, and a later crash is the shim's.
 //
-// `apply` and `drain` have one plan for each service. After a failure, `apply` begins no further
-// one, and a drain exits 5 if only some fail. `scale` and a failover try another host for an
-// instance that cannot start. `start` and `stop` try every instance (exit 2).
+// `apply` and `drain` have one plan for each service. After a failure, neither begins a further
+// one, but those that run in parallel finish. Both keep the services that have finished, and then
+// exit 5; if none has, they exit as the failed plan does. `migrate` and `drain` try one new host.
+//
+// If a new instance cannot start, a failover and `scale` try other hosts, also those that run the
+// service already. `scale` has three such rounds, and each is a recovery. It exits 0 with a warning
+// if it reaches the count, 2 if it has added fewer, and 3 if it has added none.
+//
+// `start` and `stop` try every instance (exit 2).
 //
 // A *recovery* is a rollback, a deploy while every instance has crashed or cannot start, or the
 // additions of `scale`. Stateful services, guests, jobs, --canary-only and --no-rollback have none.
