@@ -35,7 +35,8 @@ Result<Occupancy*> occupancyFor(Placer& p) {
   if (p.occupancy) return &*p.occupancy;
   CCTL_TRY(const auto placed,
            RecentReads::get(p.operation.recent, &RecentReads::Entries::placements, [&] {
-             return readAllDesired(p.operation.registers).map(placementsOf);
+             return RecentReads::allDesired(p.operation.recent, p.operation.registers)
+                 .map([](const auto& all) { return placementsOf(*all); });
            }));
   CCTL_TRY(const std::set<HostName> drained, readDrained(p.operation.registers));
   Placements placements = p.earlier;

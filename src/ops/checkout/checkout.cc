@@ -111,7 +111,7 @@ Result<ContentHistories> findOutdated(Operation& operation, const ServiceName& o
                          [](const ServiceName&, const std::string&) { return false; });
 }
 
-// The outdated ones among cluster.yaml and the files of one service.
+// The outdated ones among cluster.yaml and the files of one service, if one is named.
 Result<ContentHistories> findOutdatedOfService(Operation& operation, const ServiceName& service) {
   if (!hasCheckout(operation)) return ContentHistories();
   CCTL_TRY(const auto memory, recordedFiles(operation));
@@ -120,7 +120,8 @@ Result<ContentHistories> findOutdatedOfService(Operation& operation, const Servi
   if (key.id != memory->key_id) return ContentHistories();
   const Inventory& inventory = operation.inventory();
   const auto files = ownFiles(operation);
-  std::set<std::string> names = filesOfServices(inventory, {service});
+  std::set<std::string> names;
+  if (!service.empty()) names = filesOfServices(inventory, {service});
   names.insert(kClusterFile);
   ContentDigests digests;
   ContentMemory own;
@@ -337,8 +338,7 @@ bool checkoutApplies(Operation& operation, CheckoutUse use) {
     return false;
   }
   if (!hasCheckout(operation) || use == CheckoutUse::kForce) return true;
-  const Result<ContentHistories> outdated =
-      findOutdated(operation, {}, filesOfCheckout(operation.inventory()));
+  const Result<ContentHistories> outdated = findOutdatedOfService(operation, {});
   if (!outdated) {
     operation.warnOnce("", "cluster.yaml was not applied, because it may be outdated: " +
                                outdated.error().message);

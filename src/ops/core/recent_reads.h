@@ -6,11 +6,14 @@
 #include <map>
 #include <memory>
 #include <mutex>
+#include <set>
+#include <string>
 #include <vector>
 
 #include "base/clock.h"
 #include "model/config/dependency_graph.h"
 #include "model/place/placement.h"
+#include "ops/state/records.h"
 
 namespace cctl::ops {
 
@@ -49,6 +52,14 @@ class RecentReads {
     return value;
   }
 
+  // readAllDesired(), which decodes only what has changed since the last call. `recent` may be
+  // null.
+  static Result<std::shared_ptr<const std::map<ServiceName, Desired>>> allDesired(
+      RecentReads* recent, registry::Registers& registers);
+  // Whether a spec is known to be that of a manifest in the command's inventory.
+  bool isOwnSpec(const std::string& digest);
+  void noteOwnSpec(const std::string& digest);
+
   // Whether these hosts have just had the endpoints of all services.
   bool haveAllNames(const std::vector<HostName>& hosts);
   void noteAllNames(const std::vector<HostName>& hosts);
@@ -59,8 +70,11 @@ class RecentReads {
   bool isFresh(SteadyTime read_at) const;
 
   const Clock& clock_;
-  std::mutex mutex_;  // guards the entries
+  std::mutex mutex_;  // guards what follows
   std::shared_ptr<Entries> entries_ = std::make_shared<Entries>();
+  // These two save only work, so they never expire.
+  std::shared_ptr<const std::map<ServiceName, Desired>> decoded_;
+  std::set<std::string> own_specs_;
 };
 
 }  // namespace cctl::ops

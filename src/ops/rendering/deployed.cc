@@ -26,12 +26,14 @@ static Result<ServiceMap> readDeployedManifests(Operation& operation) {
   CCTL_TRY(const auto snapshot,
            CommandSnapshot::read(operation, allDesiredRegisters(operation.inventory())));
   Operation& seen = snapshot->operation();
-  CCTL_TRY(const auto all, readAllDesired(seen.registers));
+  CCTL_TRY(const auto all, RecentReads::allDesired(operation.recent, seen.registers));
+  RecentReads* recent = operation.recent;
   ServiceMap services;
-  for (const auto& [service, desired] : all) {
-    if (!desired.spec_digest.empty()) {
+  for (const auto& [service, desired] : *all) {
+    if (!desired.spec_digest.empty() && !(recent && recent->isOwnSpec(desired.spec_digest))) {
       auto spec = fetchSpecIfEdited(seen, service, Version(desired.version), desired.spec_digest);
       if (!spec && waitsForNext(spec.error().code)) return fail(spec.error());
+      if (spec && !*spec && recent) recent->noteOwnSpec(desired.spec_digest);
       if (spec && *spec) services.emplace(service, std::move((*spec)->manifest));
     }
     if (const Manifest* today = operation.inventory().findService(service))

@@ -270,6 +270,11 @@ std::string Desired::unfinished() const {
 }
 
 Result<std::map<ServiceName, Desired>> readAllDesired(registry::Registers& registers) {
+  return rereadAllDesired(registers, {});
+}
+
+Result<std::map<ServiceName, Desired>> rereadAllDesired(
+    registry::Registers& registers, const std::map<ServiceName, Desired>& known) {
   CCTL_TRY(auto batch, registry::RegisterSnapshot::take(registers, {.prefixes = {desiredKey({})}}));
   CCTL_TRY(const auto names, namesBelow(batch, desiredKey({})));
   std::map<ServiceName, Desired> all;
@@ -278,7 +283,13 @@ Result<std::map<ServiceName, Desired>> readAllDesired(registry::Registers& regis
       CCTL_CHECK(readClusterRelease(batch).and_then(checkNotNewer));
       continue;
     }
-    CCTL_TRY(all[service], readDesired(batch, service));
+    CCTL_TRY(protocol::RegisterValue value, batch.read(desiredKey(service)));
+    if (const auto old = known.find(service);
+        old != known.end() && old->second.revision == value.revision) {
+      all.insert(*old);
+      continue;
+    }
+    CCTL_TRY(all[service], unpackValue(std::move(value)).and_then(decodeDesired));
   }
   std::erase_if(all, [](const auto& one) {
     return one.second.version.empty() && one.second.placement.empty();

@@ -75,7 +75,7 @@ struct Desired {
   bool prefers_nat = false;
   bool awaits_restore = false;  // a replica set that has started empty stays unpublished until then
   std::optional<TaskRun> task_run;
-  std::string data_of;  // of the deployed manifest
+  std::string data_of;         // of the deployed manifest
   std::optional<Scale> scale;  // see scaleFor()
 
   bool isRetired() const { return spec_digest.empty() && !version.empty(); }  // in part
@@ -98,6 +98,9 @@ JsonText encodeDesired(const Desired& desired);
 // Of every service that was deployed, in whole or in part, whether the inventory still has it or
 // not.
 [[nodiscard]] Result<std::map<ServiceName, Desired>> readAllDesired(registry::Registers& registers);
+// The same, without decoding the records that still have their revision in `known`.
+[[nodiscard]] Result<std::map<ServiceName, Desired>> rereadAllDesired(
+    registry::Registers& registers, const std::map<ServiceName, Desired>& known);
 // Their names.
 [[nodiscard]] Result<std::vector<ServiceName>> deployedServices(registry::Registers& registers);
 

@@ -111,3 +111,20 @@ TEST_CASE("a host's mark survives a round trip, and only drained hosts count as 
   REQUIRE(registers.write("host/bad", 0, {R"({"format":1,"drained":"yes"})"}));
   CHECK(readDrained(registers).error().code == Code::kCorrupt);
 }
+
+TEST_CASE("reading all records again decodes only those that have changed") {
+  test::MemoryRegisters registers;
+  const ServiceName same("same"), changed("changed"), retired("retired");
+  const auto set_version = [&](const ServiceName& service, const std::string& version) {
+    REQUIRE(updateDesired(registers, service, [&](Desired& one) { one.version = version; }));
+  };
+  for (const ServiceName& service : {same, changed, retired}) set_version(service, "1");
+  auto known = readAllDesired(registers).value();
+  known.at(same).version = "not decoded";
+  set_version(changed, "2");
+  set_version(retired, "");
+  const auto now = rereadAllDesired(registers, known).value();
+  CHECK(now.size() == 2);
+  CHECK(now.at(same).version == "not decoded");
+  CHECK(now.at(changed).version == "2");
+}
