@@ -19,8 +19,8 @@ std::optional<int> readSigned(MapReader& limits, const char* key, int least, int
   const Node* node = limits.find(key);
   if (node == nullptr) return std::nullopt;
   const auto parse = [&](std::string_view text) -> Result<int> {
-    if (const auto value = parseWithin(text.substr(text.starts_with('+') ? 1 : 0), least, most))
-      return *value;
+    const bool has_plus = text.starts_with('+') && !text.starts_with("+-");
+    if (const auto value = parseWithin(text.substr(has_plus ? 1 : 0), least, most)) return *value;
     return fail(Code::kBadInput, "\"{}\" is not a whole number from {} to {}", printable(text),
                 least, most);
   };

@@ -18,8 +18,8 @@ std::string withHostTags(std::string text, const Location& where, Problems& prob
     std::erase(tag, ' ');
     if (tag == kHostTag)
       text.replace(at, end + 2 - at, kHostTag);
-    else if (tag.starts_with("{{host.") || tag.starts_with("{{instance.") ||
-             tag.starts_with("{{vars."))
+    else if (tag.starts_with("{{host") || tag.starts_with("{{instance") ||
+             tag.starts_with("{{vars.") || tag == "{{service}}")
       problems.add(where, fmt::format("the source of a secret cannot use {}", printable(tag)),
                    fmt::format("its only tag is {}", kHostTag));
   }

@@ -180,7 +180,7 @@ Result<HostErrors> hostsToSkip(const FailurePolicy& policy, const UnfitHosts& un
   if (skipsAll(policy.unfit_host, unfit)) return unfit.errors;
   Error refusal = unfit.refusal;
   if (skipsAll(policyOf(policy.kind, {.skip_unreachable = true}).unfit_host, unfit))
-    refusal.message += refusal.cause == Cause::kNeedsRoom
+    refusal.message += refusal.cause == Cause::kNeedsRoom || refusal.code == Code::kBadInput
                            ? "; or add --skip-unreachable to go on without that host"
                            : kRepairOrSkip;
   return fail(std::move(refusal));

@@ -299,7 +299,8 @@ class SecretsOfHosts(SharedCluster):
         self.assertEqual(set(self.served()), {"host3", "host4"})
 
     def test_an_instance_that_lacks_its_value_is_refused_or_skipped(self):
-        self.assertRegex(self.deploy("each", (2, 3), {"per_host": 1}, check=65).stderr, "host4.*each-host4.key")
+        self.assertRegex(self.deploy("each", (2, 3), {"per_host": 1}, check=65).stderr,
+                         "(?s)host4.*each-host4.key.*; or add --skip-unreachable")
         self.c.run("deploy", "each", "1", "--skip-unreachable", check=2)
         self.assertEqual(set(self.served()), {"host2", "host3"})
 

@@ -67,6 +67,8 @@ TEST_CASE("workload: a wrong value is one error at its line and column") {
       {"limits: {cpus: [0, ^3-2]}", "is not a list of CPUs"},
       {"limits: {cpus: ^[]}", "the list is empty"},
       {"secrets: {key: {file: ^'{{host.address}}.pem'}}", "its only tag is {{host.name}}"},
+      {"secrets: {key: {command: [pass, ^'{{hostname}}']}}", "its only tag is {{host.name}}"},
+      {"limits: {nice: ^'+-5'}", "is not a whole number"},
       {"check: ^[]", "check: names no program"},
       {"reload: ^USR2", "reload needs exactly one of signal and run"},
       {"reload: ^{signal: HUP, run: [a]}", "reload needs exactly one of signal and run"},
