@@ -44,14 +44,25 @@ Error errorOfAnswer(const std::string& url, int status, const Json& body) {
   return {status == 429 || status == 503 ? Code::kUnreachable : Code::kError, url + ": " + message};
 }
 
-// Removes the complete events from the front of `input`. A master sends two lines for each.
+// Removes the complete events from the front of `input`. A master sends two lines for each. The
+// raw bytes that follow the event `bytes` become an event `output`.
 std::vector<std::pair<std::string, Json>> takeEvents(std::string& input) {
   std::vector<std::pair<std::string, Json>> events;
   size_t from = 0;
-  for (size_t end = 0; (end = input.find("\n\n", from)) != std::string::npos; from = end + 2) {
+  for (size_t end = 0; (end = input.find("\n\n", from)) != std::string::npos; from = end) {
     const auto lines = splitAt(std::string_view(input).substr(from, end - from), "\n");
-    if (lines.size() == 2 && lines[0].starts_with("event: ") && lines[1].starts_with("data: "))
-      events.emplace_back(lines[0].substr(7), Json::parse(lines[1].substr(6)));
+    end += 2;
+    if (lines.size() != 2 || !lines[0].starts_with("event: ") || !lines[1].starts_with("data: "))
+      continue;
+    Json data = Json::parse(lines[1].substr(6));
+    if (lines[0] != "event: bytes") {
+      events.emplace_back(lines[0].substr(7), std::move(data));
+      continue;
+    }
+    const size_t size = data.get<size_t>();
+    if (input.size() - end < size) break;
+    events.emplace_back("output", Json::object()).second["text"] = input.substr(end, size);
+    end += size;
   }
   input.erase(0, from);
   return events;

@@ -7,13 +7,14 @@
 #include "cli/terminal/live.h"
 #include "cli/terminal/output.h"
 #include "serve/api/operations.h"
+#include "serve/api/work_stream.h"
 
 namespace cctl::cli {
 namespace {
 
 http::ClientRequest commandRequest(const serve::RemoteCommand& command,
                                    const std::string& more = "") {
-  http::Headers headers;
+  http::Headers headers = {{serve::kRawOutputHeader, "1"}};
   if (!command.call.checkout.empty())
     headers.emplace_back(serve::kCheckoutHeader, command.call.checkout);
   return {"POST", "commands", headers, serve::encodeRemoteCommand(command) + more};

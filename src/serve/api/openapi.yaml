@@ -392,6 +392,7 @@ paths:
         The body is one line. A dry run of deploy may add a second one (UploadHeader), which needs the role deploy.
         A change answers with an operation. A read or a dry run answers with the events `output` ({text}), `progress`
         (Progress), `ping` and `end`, which has `exit` or is an Error. A stream without `end` is incomplete.
+        With the header `clusterctl-raw-output`, `bytes` takes the place of `output`: a number, followed by so many raw bytes.
       requestBody: {required: true, content: {application/json: {schema: {$ref: "#/components/schemas/Command"}}}}
       responses:
         "200": {description: The stream, content: {text/event-stream: {schema: {type: string}}}}

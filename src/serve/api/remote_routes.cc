@@ -82,12 +82,16 @@ Result<Json> storeUpload(const Call& call, ops::EventSink& events,
 // `held` is kept until the command has ended.
 http::Response streamCommand(const Call& call, const CommandCall& command,
                              const std::shared_ptr<void>& held) {
-  return WorkStream::respond(call, [call, command, held](WorkStream& stream) -> Result<Json> {
-    const auto print = [&](const std::string& text) { stream.send("output", {{"text", text}}); };
-    CCTL_TRY(const int code,
-             call.api.runner.run(command, call.principal.name, stream, stream.cancel(), print));
-    return Json{{"exit", code}};
-  });
+  const bool is_raw = http::findHeader(call.request.headers, kRawOutputHeader).has_value();
+  return WorkStream::respond(
+      call, [call, command, held, is_raw](WorkStream& stream) -> Result<Json> {
+        const auto print = [&](const std::string& text) {
+          is_raw ? stream.sendBytes(text) : stream.send("output", {{"text", text}});
+        };
+        CCTL_TRY(const int code,
+                 call.api.runner.run(command, call.principal.name, stream, stream.cancel(), print));
+        return Json{{"exit", code}};
+      });
 }
 
 Answer streamDryRunOfUpload(const Call& call, CommandCall command) {

@@ -27,4 +27,10 @@ void WorkStream::send(std::string_view name, const Json& data) {
   if (!cancel_.cancelled() && !write_(serverSentEvent(name, dumpJson(data)))) cancel_.cancel();
 }
 
+void WorkStream::sendBytes(std::string_view bytes) {
+  const std::string framed = serverSentEvent("bytes", std::to_string(bytes.size())).append(bytes);
+  const std::lock_guard lock(writing_);
+  if (!cancel_.cancelled() && !write_(framed)) cancel_.cancel();
+}
+
 }  // namespace cctl::serve

@@ -5,6 +5,9 @@
 
 namespace cctl::serve {
 
+// As JSON, a large log would cost both sides twice the CPU time.
+inline constexpr char kRawOutputHeader[] = "clusterctl-raw-output";
+
 // Thread-safe.
 class WorkStream final : public ops::EventSink {
  public:
@@ -15,6 +18,9 @@ class WorkStream final : public ops::EventSink {
 
   void onEvent(const ops::OpEvent& event) override;
   void send(std::string_view name, const Json& data);
+  // The event `bytes` with their number, and then the bytes as they are. That is no standard event
+  // stream, so the client must have sent kRawOutputHeader.
+  void sendBytes(std::string_view bytes);
   // Is set when the client leaves, its token ends, or the master stops.
   const CancelToken& cancel() const { return cancel_; }
 

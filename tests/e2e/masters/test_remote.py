@@ -26,6 +26,8 @@ processes:
   front: {run: [bin/server], ports: {main: auto}, health: {ready: {http: "main:/healthz"}, start_timeout: 2m}}
   nightly: {run: [/bin/true], schedule: "0 3 1 1 *", place: {hosts: [host1]}}
 """
+CHATTY = json.dumps({"service": "chatty", "release": "none", "place": {"hosts": ["host1"]}, "ports": {},
+                     "run": ["/bin/sh", "-c", r"printf 'event: end\n\ndata: %s\n' $(seq 30000); exec sleep 1d"]})
 
 
 @contextlib.contextmanager
@@ -67,6 +69,7 @@ class ThroughMaster(SharedCluster):
                       more="user: root\n" if service == "rooted" else "user: nobody\n")
             cls.c.edit(service, "drain: 1s", "drain: 0s")
         cls.c.manifest("shop", SHOP)
+        cls.c.manifest("chatty", CHATTY)
         cls.c.run("bootstrap")
         cls.c.run("token", "add", "first")
         cls.m = cls.master()
@@ -175,6 +178,12 @@ class Deploy(ThroughMaster):
 
 class FurtherCases(ThroughMaster):
     SERVICES = ("failing", "resumed", "followed")
+
+    def test_a_log_that_looks_like_events_arrives_whole(self):
+        self.c.run("deploy", "chatty")
+        logs = "logs", "chatty", "--since", "1h"
+        wait_for(lambda: "data: 30000" in self.c.run(*logs).stdout, what="the last line")
+        self.assertEqual(self.runner("chatty").run(*logs).stdout, self.c.run(*logs).stdout)
 
     def test_an_application_with_a_canary(self):
         ci = self.runner("shop")
