@@ -46,7 +46,7 @@ Result<std::unique_ptr<Command>> startPreStop(const Platform& platform,
                                               const ReplyTo<void>& done) {
   const protocol::TimedCommand& hook = *generation.spec().pre_stop;
   const auto journaled = [&platform, id = generation.id()](const Error& cause) {
-    const Error error{Code::kFailed, "pre_stop failed: " + cause.message};
+    Error error{Code::kFailed, "pre_stop failed: " + cause.message};
     platform.storage.journal(eventAbout(id, protocol::EventKind::kFailed, error.message));
     return error;
   };

@@ -205,7 +205,8 @@ TEST_CASE_FIXTURE(Replicated, "serving: a lapse after the watch") {
     program.startup = Millis(10'000);
     if (spec.version == "2") program.lapses_after = after;
   };
-  begin(3, "auto");
+  // An early start of the last batch would keep its old instance until the lapse shows.
+  begin(3, "auto", "batch: 1, ");
   SUBCASE("is a crash while old instances pass") {
     CHECK(exitOf(deploy("svc", "2")) == 3);
     CHECK(world.serving("svc") == Serves{"host1 1", "host2 1", "host3 1"});
