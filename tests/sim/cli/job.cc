@@ -78,14 +78,16 @@ void Job::waitUntil(Millis time) {
 }
 
 bool Job::runInLanes(size_t count, size_t at_once, const std::function<void(size_t)>& work) {
-  if (options_.lanes->current() || count < 2 || at_once < count) return false;
+  if (count < 2 || at_once < count) return false;
+  const bool is_nested = options_.lanes->current() != nullptr;
   size_t ended = 0;
   for (size_t i = 0; i < count; ++i)
     options_.lanes->spawn(nullptr, [&, i] {
       work(i);
-      if (++ended == count) wakes_at_ = world_.now;
+      if (++ended == count && !is_nested) wakes_at_ = world_.now;
     });
-  waitUntil(Millis::max());
+  // A lane cannot be woken, so it polls.
+  while (ended < count) waitUntil(is_nested ? world_.now + Millis(5) : Millis::max());
   return true;
 }
 

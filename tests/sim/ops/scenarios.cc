@@ -145,6 +145,8 @@ std::vector<Scenario> scenarios() {
   };
   const World movable = withMovable();
   const World mesh = withPeers();
+  World grown_mesh = mesh;
+  grown_mesh.editFile("services/mesh.yaml", "count: 2", "count: 3");
   const World scaled = after(movable, scale("mov", 3));
   World listed = withDependent("restart");
   const Goal listed_at_1 = {{"svc", {"host1 1", "host2 1"}}, {"front", {"host2 1", "host3 1"}}};
@@ -207,7 +209,7 @@ std::vector<Scenario> scenarios() {
       {"retire", base, retire("svc"), gone},
       {"migrate", movable, migrate("mov/1", "host3"), {{"mov", {"host1 1", "host3 1"}}}},
       {"peers-migrate", mesh, migrate("mesh/1", "host3"), {{"mesh", {"host1 1", "host3 1"}}}},
-      {"peers-scale-up", mesh, scale("mesh", 3), {{"mesh", {"host1 1", "host2 1", "host3 1"}}}},
+      {"peers-addition", grown_mesh, apply(), {{"mesh", {"host1 1", "host2 1", "host3 1"}}}},
       {"drain", movable, drain_victim, {{"svc", {"host1 1"}}, {"mov", {"host1 1", "host3 1"}}}},
       {"undrain", after(base, drain_victim), undrain("host2"), at_1},
       {"scale-up", movable, scale("mov", 3), {{"mov", {"host1 1", "host2 1", "host3 1"}}}},
