@@ -724,7 +724,8 @@ class CoresTest(ClusterTest):
         c.release("aborts", "1", {"bin/run": "#!/bin/sh\nexec sleep 100000\n"})
         c.run("deploy", "aborts", "1")
         with open(os.path.join(self.core_dir(c), "core.large"), "wb") as file:
-            file.truncate(20 << 30)  # sparse
+            file.write(os.urandom(20 << 20))
+        c.bed.exec(2, "tc qdisc add dev eth0 root tbf rate 1mbit burst 32kb latency 400ms")  # so it takes minutes
         fetched = os.path.join(c.directory, "fetched")
         process = c.start("cores", "aborts", "--fetch", fetched)
         wait_for(lambda: os.path.isdir(fetched) and os.listdir(fetched), what="the download")

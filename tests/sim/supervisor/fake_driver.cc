@@ -70,16 +70,22 @@ class FakeCommand final : public Command {
     result.exit.exit_status = machine.oneIn(10) ? 1 : 0;
     if (hangs) result.timed_out_after = timeout;
     if (!hangs || timeout)
-      end_ = loop.after(hangs ? *timeout : process.ends_at - machine.now(), [=] { done(result); });
+      end_ = loop.after(hangs ? *timeout : process.ends_at - machine.now(),
+                        [this, hangs, done, result] {
+                          if (hangs) kill();
+                          done(result);
+                        });
     machine.afterEffect("command");
   }
 
-  ~FakeCommand() override {
+  ~FakeCommand() override { kill(); }
+
+ private:
+  void kill() {
     if (Process* process = machine_.find(pid_, ticks_); process && machine_.has_supervisor)
       machine_.signal(*process, SIGKILL);
   }
 
- private:
   Machine& machine_;
   int pid_ = 0;
   uint64_t ticks_ = 0;
