@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "ops/checkout/inventory_commit.h"
+#include "ops/core/new_record.h"
 #include "ops/core/recent_reads.h"
 #include "ops/engine/sync.h"
 #include "ops/placement/host_sizes.h"
@@ -90,6 +91,9 @@ class TaskRunner {
                         is_parallel_ && !list_.shares_locks ? own_locks : operation_.registers);
     own.deployed = deployed_;
     if (list_.tasks.size() > 1) own.recent = &recent_;
+    std::set<ServiceName> names(task.services.begin(), task.services.end());
+    for (const ServiceName& one : task.services) names.insert(own.inventory().applicationOf(one));
+    own.command = withoutOtherSets(own.command, names);
     if (is_parallel_) own.on_locked = nullptr;
     suggestParallel(index);
     setState(index, TaskState::kRunning);
