@@ -18,17 +18,6 @@ class ApplyTest(Scenarios):
         self.assertEqual(self.c.run("apply", "idle").stdout.splitlines()[-1], "apply: nothing to do")
         self.assertEqual(self.pids("idle"), before)
 
-    def test_the_history_of_a_long_apply_omits_the_other_versions(self):
-        version = "1." * 30 + "0"
-        names = [f"one-of-many-{number}" for number in range(6)]
-        for name in names:
-            self.c.web(name, place="{hosts: [host1]}")
-            self.c.release(name, version)
-        self.c.run("apply", "--set", f"{names[0]}={version}", *(f"--set={name}={version}" for name in names[1:]),
-                   *names)
-        command = self.c.json("history", names[1])["entries"][-1]["command"]
-        self.assertIn(f" apply --set={names[1]}={version} {' '.join(names)} # and --set for 5 other services", command)
-
     def test_a_changed_config_rolls_and_says_why(self):
         self.deployed("conf")
         before = self.pids("conf")
@@ -261,6 +250,18 @@ class ApplyTest(Scenarios):
         self.c.run("deploy", "depot", "1.0.0")
         self.c.run("apply", "-y")
         self.assertEqual(self.c.endpoints("store"), [])
+
+
+class LongApplyTest(Scenarios):
+    def test_the_history_of_a_long_apply_omits_the_other_versions(self):
+        version = "1." * 30 + "0"
+        names = [f"one-of-many-{number}" for number in range(6)]
+        for name in names:
+            self.c.web(name, place="{hosts: [host1]}")
+            self.c.release(name, version)
+        self.c.run("apply", "--set", f"{names[0]}={version}", *(f"--set={name}={version}" for name in names[1:]))
+        command = self.c.json("history", names[1])["entries"][-1]["command"]
+        self.assertIn(f" apply --set={names[1]}={version} # and --set for 5 other services", command)
 
 
 class NothingChangedTest(Scenarios):
