@@ -192,7 +192,7 @@ class Player {
   }
 
   // A step shares only the SSH sessions with the others. The command of an `exec` may change who
-  // can log in, and with which groups, or test that. So it and the next step each log in anew.
+  // can log in, and with which groups, or test that. So it and the next step each log in again.
   std::unique_ptr<Context> stepContext(const PlayStep& step, StepResult& result) {
     Globals globals = context_.globals();
     globals.yes |= step.asks;  // it was, before the first step

@@ -1108,7 +1108,7 @@ R"json({
       }
      },
      "exec": {
-      "description": "Runs a command on hosts. It logs in anew, and so does the next step; other steps share their SSH sessions.",
+      "description": "Runs a command on hosts. It logs in again, and so does the next step; other steps share their SSH sessions.",
       "type": "object",
       "additionalProperties": false,
       "required": [
