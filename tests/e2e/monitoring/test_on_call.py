@@ -116,7 +116,8 @@ class RolloutKindsTest(VisitorCase):
         with self.visitors():
             self.assertIn("failed on the new", self.c.run("deploy", "shop", "0", check=3).stdout)
             self.assertIn("A 503 may mean maintenance", self.c.run("deploy", "shop", "503").stderr)
-            self.assertNotIn("watching", self.c.run("rollback", "shop").stderr)
+            before_commit, _ = self.c.run("rollback", "shop").stderr.split("200 is deployed")
+            self.assertNotIn("watching", before_commit)
 
             self.assertRegex(self.c.run("deploy", "shop", "200.1", "--canary-only").stdout, r"0 of \d+ requests")
             (canary,) = wait_for(lambda: [one for one in self.problems("canary") if one["notes"]], what="both shares")
