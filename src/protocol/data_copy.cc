@@ -52,7 +52,9 @@ CCTL_DESCRIBE(DataInfo) {
 }
 CCTL_DESCRIBE(DataAcceptRequest) { v("instance", m.instance), v("caller", m.caller); }
 CCTL_DESCRIBE(DataListRequest) { v.maybe("service", m.service); }
-CCTL_DESCRIBE(DataCopyRef) { v("instance", m.instance), v.maybe("set_aside", m.set_aside); }
+CCTL_DESCRIBE(DataCopyRef) {
+  v("instance", m.instance), v.maybe("set_aside", m.set_aside), v.maybe("info", m.info);
+}
 CCTL_DESCRIBE(DataList) { v("copies", m.copies); }
 
 CCTL_DEFINE_REQUEST(DataReadRequest, "data-read")

@@ -83,6 +83,7 @@ struct StorageVerdict {
   std::string displaced{};            // a place with files,
   std::string displaced_by{};         // and the empty one that the container would get instead
   std::optional<ShiftedPlace> shifted{};
+  bool operator==(const StorageVerdict&) const = default;
 };
 
 // Allowed while the instance runs.
@@ -116,6 +117,7 @@ struct DataInfo {
   bool has_sqlite = false;
   // One file of each such path that has any, apart from logs and caches.
   std::vector<std::string> lasting_files{};
+  bool operator==(const DataInfo&) const = default;
 };
 
 // Makes the present storage the instance's own, whatever it has used before. The copy that a move
@@ -130,7 +132,8 @@ struct DataListRequest {
 };
 struct DataCopyRef {
   InstanceRef instance;
-  std::string set_aside{};  // the TAG of data.old-TAG; empty: the data directory
+  std::string set_aside{};         // the TAG of data.old-TAG; empty: the data directory
+  std::optional<DataInfo> info{};  // nullopt: not quick to inspect, so it takes a DataInfoRequest
 };
 struct DataList {
   std::vector<DataCopyRef> copies;

@@ -14,10 +14,11 @@ namespace {
 
 Result<std::vector<DataCopy>> copiesOn(Operation& operation, const HostConnection& host,
                                        const std::string& service, size_t at_once) {
-  CCTL_TRY(const auto list, host.shim->call<protocol::DataList>(protocol::DataListRequest{service},
-                                                                Deadline::in(kRequestTimeout)));
+  CCTL_TRY(const auto list, host.shim->call<protocol::DataList>(
+                                protocol::DataListRequest{service}, Deadline::in(kCopySilence),
+                                operation.cancel, {}, kCopySilence));
   std::vector<DataCopy> copies;
-  for (const auto& [ref, tag] : list.copies) {
+  for (const auto& [ref, tag, info] : list.copies) {
     DataCopy& copy = copies.emplace_back(
         DataCopy{{{ServiceName(ref.service), ref.index}, host.name},
                  tag.empty() ? paths::dataDir(host.root, ref.service, ref.index)
@@ -30,8 +31,9 @@ Result<std::vector<DataCopy>> copiesOn(Operation& operation, const HostConnectio
   }
   std::vector<Result<protocol::DataInfo>> infos(copies.size());
   operation.runtime().forEach(copies.size(), at_once, [&](size_t i) {
-    infos[i] = inspectData(operation, host.name,
-                           {list.copies[i].instance, true, list.copies[i].set_aside});
+    const protocol::DataCopyRef& copy = list.copies[i];
+    infos[i] = copy.info ? *copy.info
+                         : inspectData(operation, host.name, {copy.instance, true, copy.set_aside});
   });
   for (size_t i = 0; i < copies.size(); ++i) {
     CCTL_TRY(copies[i].info, std::move(infos[i]));

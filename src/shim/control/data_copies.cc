@@ -1,6 +1,7 @@
 #include "shim/control/data_copies.h"
 
 #include <algorithm>
+#include "base/cancel.h"
 #include "base/file.h"
 #include "model/core/host_paths.h"
 #include "shim/backup/replacement.h"
@@ -18,6 +19,7 @@ namespace cctl::shim {
 namespace {
 
 constexpr size_t kMaxInspectedEntries = 2'000;
+constexpr Millis kListInspectionTime{1'000};
 
 std::vector<std::string> namesBelow(const std::string& dir) {
   return listDir(dir).value_or(std::vector<std::string>());
@@ -40,6 +42,12 @@ protocol::DataList listDataCopies(const std::string& root, const std::string& se
   protocol::DataList list;
   for (const protocol::InstanceRef& ref : instancesOnDisk(root))
     if (service.empty() || ref.service == service) addCopiesOf(root, ref, list);
+  const Deadline deadline = Deadline::in(kListInspectionTime);
+  for (protocol::DataCopyRef& copy : list.copies) {
+    if (deadline.passed()) break;
+    auto info = inspectDataCopy(root, {.instance = copy.instance, .set_aside = copy.set_aside});
+    if (info && !info->partial) copy.info = std::move(*info);
+  }
   return list;
 }
 

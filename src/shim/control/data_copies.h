@@ -7,7 +7,8 @@
 
 namespace cctl::shim {
 
-// Lists the data directories of one service, or of all if `service` is empty.
+// Lists the data directories of one service, or of all if `service` is empty, and inspects the
+// small ones for up to a second. It blocks on the disk.
 protocol::DataList listDataCopies(const std::string& root, const std::string& service);
 
 // Reports the size and the files of a data directory. It blocks on the disk.

@@ -347,10 +347,12 @@ KeptRequest onDataAccept(const Parts& parts, const protocol::DataAcceptRequest& 
   return nullptr;
 }
 
-KeptRequest onDataList(const Parts& parts, const protocol::DataListRequest& request,
-                       const Responder& responder) {
-  responder.reply(protocol::encodeReply(listDataCopies(parts.host.root, request.service)));
-  return nullptr;
+KeptRequest beginDataList(const Parts& parts, Workers& workers,
+                          const protocol::DataListRequest& request, const Responder& responder) {
+  return replyFromWorker(
+      parts.host, workers,
+      [&] { return protocol::encodeReply(listDataCopies(parts.host.root, request.service)); },
+      responder, std::nullopt);
 }
 
 template <typename T>
@@ -370,8 +372,8 @@ void addDataRequests(Router& router, const Parts& parts, Workers& workers) {
   addDataRequest(router, parts, workers, beginLayerFiles);
   addDataRequest(router, parts, workers, beginDataInfo);
   addDataRequest(router, parts, workers, beginDiskRoom);
+  addDataRequest(router, parts, workers, beginDataList);
   router.add(parts, onDataAccept);
-  router.add(parts, onDataList);
 }
 
 }  // namespace cctl::shim
