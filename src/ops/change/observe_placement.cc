@@ -74,7 +74,9 @@ Result<void> warnOfShortages(Placer& p, const Desired& desired, const Placement&
   std::erase_if(hosts,
                 [&](const HostName& host) { return !p.operation.inventory().findHost(host); });
   if (hosts.empty() || !(change.footprint.hasLimit() || manifest.place.count)) return {};
-  CCTL_TRY(Occupancy * occupancy, occupancyFor(p));
+  // Without a limit, only a disk can be short, and the other services need not be read.
+  Occupancy disks;
+  CCTL_TRY(Occupancy * occupancy, change.footprint.hasLimit() ? occupancyFor(p) : &disks);
   measureHosts(p.operation, hosts, *occupancy);
   std::vector<Shortage> shortages = findShortages(*occupancy, change);
   if (!shortages.empty() && change.footprint.hasLimit() && !p.wanted.isMove()) {

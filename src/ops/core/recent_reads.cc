@@ -4,9 +4,14 @@
 
 namespace cctl::ops {
 
+namespace {
+
 // A colleague's change can be missed for so long, which is less than most transactions last.
+constexpr Millis kFreshFor{3'000};
+
+}  // namespace
+
 bool RecentReads::isFresh(SteadyTime read_at) const {
-  constexpr Millis kFreshFor{3'000};
   return clock_.steady() - read_at < kFreshFor;
 }
 
@@ -34,11 +39,14 @@ void RecentReads::noteOwnSpec(const std::string& digest) {
   own_specs_.insert(digest);
 }
 
-bool RecentReads::haveAllNames(const std::vector<HostName>& hosts) {
+bool RecentReads::haveAllNames(const std::vector<HostName>& hosts, size_t services) {
+  constexpr Millis kIntervalPerService{100};
+  const Millis interval = std::max(kFreshFor, kIntervalPerService * static_cast<int>(services));
   const std::lock_guard lock(mutex_);
   const std::map<HostName, SteadyTime>& seen = entries_->had_all_names;
-  return std::ranges::all_of(
-      hosts, [&](const HostName& host) { return seen.contains(host) && isFresh(seen.at(host)); });
+  return std::ranges::all_of(hosts, [&](const HostName& host) {
+    return seen.contains(host) && clock_.steady() - seen.at(host) < interval;
+  });
 }
 
 void RecentReads::noteAllNames(const std::vector<HostName>& hosts) {

@@ -60,8 +60,9 @@ class RecentReads {
   bool isOwnSpec(const std::string& digest);
   void noteOwnSpec(const std::string& digest);
 
-  // Whether these hosts have just had the endpoints of all services.
-  bool haveAllNames(const std::vector<HostName>& hosts);
+  // Whether these hosts have lately had the endpoints of all `services`. Checking that costs in
+  // proportion to the services, so the interval between two checks grows with them.
+  bool haveAllNames(const std::vector<HostName>& hosts, size_t services);
   void noteAllNames(const std::vector<HostName>& hosts);
   // Also discards the results of reads that are in progress.
   void forget();

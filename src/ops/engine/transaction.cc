@@ -86,8 +86,9 @@ Result<ChangeEnd> prepareAndWork(Operation& operation, Change& change, const Cha
                                  const Work& work) {
   const std::vector<HostName>& hosts = request.hosts;
   if (hosts.empty()) return work(change);
-  const bool checks_names = operation.recent == nullptr || !operation.deaf.empty() ||
-                            !operation.recent->haveAllNames(hosts);
+  const bool checks_names =
+      operation.recent == nullptr || !operation.deaf.empty() ||
+      !operation.recent->haveAllNames(hosts, operation.inventory().services.size());
   CCTL_CHECK(observeAndPush(operation, change, request, checks_names));
   bool has_written = false;
   for (const ServiceName& service : request.services) {

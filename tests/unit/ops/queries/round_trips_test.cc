@@ -108,11 +108,11 @@ TEST_CASE("round trips: a listing takes none for each service") {
         return std::ranges::all_of(ops::prune(operation, requests),
                                    [](const auto& one) { return one.has_value(); });
       })};
-  std::vector<World> worlds = {distantWorld(1, false), distantWorld(9, false)};
+  std::vector<World> worlds = {distantWorld(1, false), distantWorld(20, false)};
   for (World& world : worlds) {
     protocol::DataList data;
     for (const std::string& service : world.keysBelow("desired/"))
-      data.copies.push_back({{service, 0}});
+      data.copies.push_back({{service, 0}, "", protocol::DataInfo()});
     for (auto& [name, host] : world.hosts) {
       host.answerWith<protocol::DataListRequest>(
           [data](auto&, const auto&) { return Result<protocol::DataList>(data); });
@@ -130,8 +130,8 @@ TEST_CASE("round trips: a listing takes none for each service") {
   }
 }
 
-TEST_CASE("round trips: the requests of a drain's dry run grow in proportion to its moves") {
-  const auto cost_of = [](int services) {
+TEST_CASE("round trips: the requests of a drain grow in proportion to its moves") {
+  const auto cost_of = [](int services, bool is_dry) {
     World world(2);
     for (int i = 0; i < services; ++i) {
       world.putService(fmt::format("s{}", i), "{group: all, count: 2}");
@@ -139,12 +139,13 @@ TEST_CASE("round trips: the requests of a drain's dry run grow in proportion to 
     }
     ops::DrainRequest request;
     request.host = HostName("host2");
-    request.dry_run = true;
+    request.dry_run = is_dry;
     const Outcome outcome = run(world, drain(request));
     REQUIRE(outcome.done());
     return outcome.bytes_sent;
   };
-  CHECK(cost_of(16) <= cost_of(4) * 9 / 2);
+  CHECK(cost_of(16, true) <= cost_of(4, true) * 9 / 2);
+  CHECK(cost_of(60, false) <= cost_of(15, false) * 19 / 4);
 }
 
 struct WithImageReleases {
