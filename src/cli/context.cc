@@ -331,15 +331,17 @@ Result<void> Context::ask(const std::string& question, int terminal) {
   return fail(Code::kCancelled, "nothing was changed");
 }
 
-void Context::print(const std::string& result) {
-  const std::string text = json() ? result : advice_.in(result, advice_in_);
+void Context::print(std::string text) {
+  if (!json()) text = advice_.in(std::move(text), advice_in_);
   progress_.finish();
   if (output_)
     output_(text);
   else if (json())
     putResult(jsonWithoutC1(text));
+  else if (::isatty(STDOUT_FILENO) != 0)
+    putResult(withoutC1(text));
   else  // a file or a pipe gets generated configs byte for byte
-    putResult(::isatty(STDOUT_FILENO) != 0 ? withoutC1(text) : text);
+    putResult(text);
 }
 
 void Context::printJson(const Json& plain) {

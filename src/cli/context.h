@@ -132,7 +132,7 @@ class Context {
   void collectResults(std::function<void(const Json&)> collect) { collect_ = std::move(collect); }
 
   // Results on standard output; ends the living progress line first.
-  void print(const std::string& text);
+  void print(std::string text);
   // A result as an object: over several lines with json, on one with jsonl.
   void printJson(const Json& result);
   // One of a stream of objects: on one line with both.

@@ -44,28 +44,32 @@ Error errorOfAnswer(const std::string& url, int status, const Json& body) {
   return {status == 429 || status == 503 ? Code::kUnreachable : Code::kError, url + ": " + message};
 }
 
-// Removes the complete events from the front of `input`. A master sends two lines for each. The
-// raw bytes that follow the event `bytes` become an event `output`.
-std::vector<std::pair<std::string, Json>> takeEvents(std::string& input) {
-  std::vector<std::pair<std::string, Json>> events;
+// Removes the complete events from the front of `input`, and hands each on. A master sends two
+// lines for each. The event `bytes` announces raw output, which follows it.
+void takeEvents(std::string& input,
+                const std::function<void(std::string_view name, const Json& data)>& on_event,
+                const std::function<void(std::string_view)>& on_output) {
+  const std::string_view all = input;
   size_t from = 0;
-  for (size_t end = 0; (end = input.find("\n\n", from)) != std::string::npos; from = end) {
-    const auto lines = splitAt(std::string_view(input).substr(from, end - from), "\n");
+  for (size_t end = 0; (end = all.find("\n\n", from)) != std::string::npos; from = end) {
+    const auto lines = splitAt(all.substr(from, end - from), "\n");
     end += 2;
     if (lines.size() != 2 || !lines[0].starts_with("event: ") || !lines[1].starts_with("data: "))
       continue;
-    Json data = Json::parse(lines[1].substr(6));
-    if (lines[0] != "event: bytes") {
-      events.emplace_back(lines[0].substr(7), std::move(data));
-      continue;
+    const std::string_view name = lines[0].substr(7);
+    const Json data = Json::parse(lines[1].substr(6));
+    if (name == "bytes") {
+      const size_t size = data.get<size_t>();
+      if (all.size() - end < size) break;
+      on_output(all.substr(end, size));
+      end += size;
+    } else if (name == "output") {
+      on_output(data.at("text").get_ref<const std::string&>());
+    } else {
+      on_event(name, data);
     }
-    const size_t size = data.get<size_t>();
-    if (input.size() - end < size) break;
-    events.emplace_back("output", Json::object()).second["text"] = input.substr(end, size);
-    end += size;
   }
   input.erase(0, from);
-  return events;
 }
 
 }  // namespace
@@ -117,13 +121,17 @@ MasterClient::Attempt MasterClient::attempt(const MasterRequest& request,
   std::string input;
   Json ending;
   bool had_events = false;
+  const auto on_event = [&](std::string_view name, const Json& data) {
+    had_events = true;
+    if (name == "progress") events_.onEvent(serve::eventOfProgress(data));
+    if (name == "end") ending = data;
+  };
+  const auto on_output = [&](std::string_view text) {
+    had_events = true;
+    if (request.on_output) request.on_output(text);
+  };
   const http::Client::OnBody on_body = [&](std::string_view bytes) -> Result<void> {
-    for (const auto& [name, data] : takeEvents(input.append(bytes))) {
-      had_events = true;
-      if (name == "progress") events_.onEvent(serve::eventOfProgress(data));
-      if (name == "output" && request.on_output) request.on_output(data.at("text"));
-      if (name == "end") ending = data;
-    }
+    takeEvents(input.append(bytes), on_event, on_output);
     return {};
   };
   const auto response = client_.send(message, Deadline::never(), request.cancel,

@@ -18,7 +18,7 @@ struct MasterRequest {
   const CancelToken* cancel = nullptr;
   bool is_stream = false;   // the answer is a WorkStream, whose progress is shown
   bool is_endless = false;  // it may resume any number of times
-  std::function<void(const std::string&)> on_output{};
+  std::function<void(std::string_view)> on_output{};
 };
 
 class MasterClient {

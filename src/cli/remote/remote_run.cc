@@ -39,9 +39,9 @@ Result<RemoteOutput> fetchOutput(Context& context, Remote& remote, const std::st
     text.clear();
     return commandRequest({remote.call}, more);
   };
-  const auto take = [&](const std::string& part) {
+  const auto take = [&](std::string_view part) {
     text += part;
-    if (text.size() <= most_held) return;
+    if (!has_printed && text.size() <= most_held) return;
     context.print(std::exchange(text, {}));
     has_printed = true;
     if (isResultLost()) context.cancel().cancel();
