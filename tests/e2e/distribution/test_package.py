@@ -1,6 +1,7 @@
 """The packages: their content, their glibc requirement, and a deploy with the unpacked .deb."""
 
 import gzip
+import fcntl
 import json
 import platform
 import re
@@ -141,6 +142,11 @@ class PackageTest(unittest.TestCase):
                      "needs g++-aarch64-linux-gnu and qemu-user")
 class Aarch64Test(unittest.TestCase):
     """The arm64 packages take a whole cross build, so tests/vm/arm64.py tests them."""
+
+    def setUp(self):
+        # The runner may start these tests together, and they share one build directory.
+        cross.WORK.parent.mkdir(exist_ok=True)
+        fcntl.flock(self.enterContext(open(f"{cross.WORK}.lock", "w")), fcntl.LOCK_EX)
 
     def test_the_package_embeds_a_shim_that_runs_on_aarch64(self):
         cross_build = cross.configure()
