@@ -22,7 +22,7 @@ from supervisor.record import wait_for
 
 from .cluster import TESTBED, Cluster, cluster
 
-MASTERS = (1, 2, 3)  # also the registry's members, as by default
+MASTERS = (1, 2, 3)  # also the registry's members
 MASTER_PORT = 8470
 LIMIT = 1.5
 PATIENCE = 180
@@ -75,7 +75,9 @@ class Fleet:
         labeled = re.sub(r"(?m)^  host(\d+): \{",
                          lambda host: f"{host[0]}labels: {{rack: r{(int(host[1]) - 1) // layout.per_rack + 1}}}, ",
                          inventory.read_text())
-        inventory.write_text(labeled + f'groups: {{app: "host[{layout.app[0]}-{layout.app[-1]}]"}}\n')
+        # By default, the registry and the masters would be spread over racks.
+        inventory.write_text(labeled + f'groups: {{app: "host[{layout.app[0]}-{layout.app[-1]}]"}}\n'
+                             f"registry: {{hosts: {[f'host{master}' for master in MASTERS]}}}\n")
         hosts.add_release("app", "1", place=f"{{group: app, count: {layout.instances}, spread: rack}}")
         with (hosts.directory / "inventory/services/app.yaml").open("a") as manifest:
             manifest.write("failover: true\n")

@@ -129,8 +129,8 @@ def on_simulated_hosts(options: Options, fleet: Fleet, runs: int) -> Iterator[Fi
     idle, losses = [], []
     for run in range(runs):
         with simulated_master(options.build, hosts, per_service) as (greeting, ask):
+            ask("idle 5")  # the witnesses qualify; without one, a verdict takes three times as long
             if run == 0:
-                ask("idle 5")  # the witnesses qualify
                 idle.append(ask("idle 30"))  # includes one full read of the registry
                 if has_targets and wants(options, "page"):
                     yield from page.overview_usable(greeting["url"], greeting["token"], runs)

@@ -41,7 +41,8 @@ class Site:
     def __init__(self, stack: contextlib.ExitStack, seed: int, usual_services: range, scale: int) -> None:
         self.stack, self.random = stack, random.Random(seed)
         self.services = scale * self.random.choice(usual_services)
-        self.files = scale * self.random.randrange(40, 80)
+        self.file_sizes = scale * self.random.choices(range(4000), k=self.random.randrange(40, 80))
+        self.files = len(self.file_sizes)
         self.cluster = stack.enter_context(importlib.import_module("harness").Cluster(3))
         self.home = Path(self.cluster.directory)
         self.environment: dict[str, str] = self.cluster.environment()
@@ -54,8 +55,8 @@ class Site:
     def write_files(self) -> None:
         source = self.home / "source"
         source.mkdir()
-        for number in range(self.files):
-            (source / f"file{number}").write_bytes(self.random.randbytes(self.random.randrange(4000)))
+        for number, size in enumerate(self.file_sizes):
+            (source / f"file{number}").write_bytes(self.random.randbytes(size))
         for version in "01":
             self.cluster.run("release", "add", "web", version, source)
             (source / "file0").write_text(version)
