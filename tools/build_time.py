@@ -11,7 +11,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-# CPU time without optimizer or sanitizers, on the machine of the times in HACKING.md.
+# CPU time without optimizer or sanitizers, on a small virtual machine.
 SECONDS_PER_UNIT = 1.0
 BYTES_PER_SECOND = 35_000
 OPTIMIZER_FACTOR, SANITIZER_FACTOR = 4.0, 1.5
