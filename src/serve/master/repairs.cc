@@ -102,6 +102,12 @@ bool hasPassedEndpoint(const ops::Snapshot& snapshot) {
   });
 }
 
+// The lock matters only for an absent instance and for a turn to restart, so a crash is published
+// without that read.
+bool healthNeedsLock(const ops::Snapshot& snapshot) {
+  return isAnyAbsent(snapshot) || ops::awaitsTurn(snapshot) || hasPassedEndpoint(snapshot);
+}
+
 std::optional<HostName> dataHostIn(const ClusterSnapshot& cluster, const ops::Desired& guest) {
   const auto owner = cluster.services.find(ServiceName(guest.data_of));
   return owner != cluster.services.end() ? ops::dataHostOf(owner->second->desired) : std::nullopt;
@@ -160,15 +166,21 @@ Result<void> Repairs::readLockInto(ops::Snapshot& snapshot) const {
   return {};
 }
 
+bool Repairs::hasHealthWork(const ServiceName& name, const ServiceView& service) {
+  if (!context_.campaign.term()) return false;
+  ops::Snapshot snapshot = snapshotOf(name, service);
+  snapshot.lock = ops::LockStatus::kLive;
+  return healthNeedsLock(snapshot) ||
+         std::ranges::any_of(ops::findDifferences(snapshot, nullptr),
+                             [](const Drift& one) { return one.kind == Wrong::kHealth; });
+}
+
 Result<Repairs::Again> Repairs::publishHealth(const ServiceName& name, const ServiceView& service) {
   const std::shared_ptr<Term> term = context_.campaign.term();
   if (!term) return Again();
   ops::Snapshot snapshot = snapshotOf(name, service);
-  // The lock matters only for an absent instance and for a turn to restart, so a crash is
-  // published without that read.
   snapshot.lock = ops::LockStatus::kLive;
-  const bool needs_lock =
-      isAnyAbsent(snapshot) || ops::awaitsTurn(snapshot) || hasPassedEndpoint(snapshot);
+  const bool needs_lock = healthNeedsLock(snapshot);
   if (needs_lock) CCTL_CHECK(readLockInto(snapshot));
   const ops::RepairPolicy policy{scopeOf({Wrong::kHealth})};
   const Differences found = ops::findDifferences(snapshot, nullptr);

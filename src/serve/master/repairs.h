@@ -36,6 +36,8 @@ class Repairs {
 
   // The states of endpoints, at once. It waits only for the registry, and needs no lock.
   [[nodiscard]] Result<Again> publishHealth(const ServiceName& name, const ServiceView& service);
+  // Whether publishHealth() has anything to do or to wait for. This reads no register.
+  bool hasHealthWork(const ServiceName& name, const ServiceView& service);
   // All other differences, soon.
   void consider(const ServiceName& service, Millis delay = Millis(0));
   // Looks for what no host reports: stale locks, stale renderings and unstaged hosts. It does so

@@ -92,11 +92,24 @@ Result<void> ServiceMonitor::readAll() {
   }
   for (auto& [name, one] : desired) all[name].desired = std::move(one);
   for (auto& [name, one] : endpoints) all[name].endpoints = std::move(one);
-  for (auto& [name, service] : all) record(name, std::move(service));
-  for (const auto snapshot = context_.model.snapshot();
-       const auto& [name, service] : snapshot->services)
-    visitIn(name, Millis(0));
+  for (const auto& [name, service] : all) record(name, service);
+  // A visit reads the service's registers again, so only those with work get one.
+  for (const auto cluster = context_.model.snapshot();
+       const auto& [name, known] : cluster->services) {
+    if (cluster->newer_on_hosts.contains(name) || needsVisit(name, all[name]))
+      visitIn(name, Millis(0));
+    else
+      repairs_.consider(name, kConsiderAfter);
+  }
   return {};
+}
+
+bool ServiceMonitor::needsVisit(const ServiceName& name, const ServiceView& service) {
+  // readAllDesired() omits a retired service, and only a visit removes it from the model.
+  const bool is_retired = service.desired.revision == 0;
+  return is_retired || !service.desired.rolling_to.empty() ||
+         context_.pusher.highestOnHosts(name) > service.endpoints.revision ||
+         repairs_.hasHealthWork(name, service);
 }
 
 }  // namespace cctl::serve

@@ -26,6 +26,7 @@ class ServiceMonitor {
   void record(const ServiceName& name, ServiceView service);
   void readAllOrRetry();
   [[nodiscard]] Result<void> readAll();
+  bool needsVisit(const ServiceName& name, const ServiceView& service);
 
   const MasterContext& context_;
   Repairs& repairs_;

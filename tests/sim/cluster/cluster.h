@@ -87,6 +87,7 @@ struct Cluster {
   // By host and service: what the programs do that start there from now on.
   std::map<std::pair<std::string, std::string>, Behavior> broken;
   std::map<std::string, int> master_requests;  // how many hosts have answered, by "op"
+  std::map<std::string, int> master_reads;     // of the registry, by key
   // Called just before a host answers a master's request, and again just after that.
   std::function<void(const std::string& request, bool is_done)> around_request;
   bool registry_was_restored = false;

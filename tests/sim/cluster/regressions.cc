@@ -261,6 +261,27 @@ int checkSurveyPastDamage() {
                  "one service's damaged register does not end the survey of the others");
 }
 
+// A master reads all services every 30 s, and after each command that it runs.
+int checkReadOfAllServices() {
+  Stage stage;
+  Cluster& cluster = stage.cluster();
+  stage.play("wait 15000");
+  serve::Master& leader = *stage.leader()->master;
+  cluster.fibers.spawn(nullptr, [&] {
+    (void)ops::updateEndpoints(leader.registers(), ServiceName("web"),
+                               [](auto& all) { all.at(0).state = EndpointState::kUnhealthy; });
+  });
+  stage.play("wait 100");
+  const bool was_wrong = readyEndpoints(cluster.world, "web") == "host4 1";
+  cluster.master_reads.clear();
+  leader.refresh();
+  stage.play("wait 150");
+  return verdict(was_wrong && readyEndpoints(cluster.world, "web") == "host3 1, host4 1",
+                 "a read of all services corrects an endpoint that no host has reported") +
+         verdict(cluster.master_reads["endpoints/front"] == 1,
+                 "it reads a service without work only once");
+}
+
 int checkDeathDuringObservation() {
   Stage stage;
   World& world = stage.cluster().world;
@@ -275,7 +296,7 @@ int checkDeathDuringObservation() {
 
 int runRegressions() {
   int failed = checkStagingSurvey() + checkSurveyOfLaterTerm() + checkSurveyPastDamage() +
-               checkSettingsRepair() + checkDeathDuringObservation();
+               checkSettingsRepair() + checkReadOfAllServices() + checkDeathDuringObservation();
   for (const auto& [rule, holds] : checkContacts()) failed += verdict(holds, rule.c_str());
   for (const Regression& one : kRegressions) {
     Stage stage;

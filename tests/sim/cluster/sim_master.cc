@@ -126,6 +126,7 @@ class MasterRegisters final : public registry::Registers {
 
   Result<protocol::RegisterValue> read(const std::string& key) override {
     CCTL_CHECK(access());
+    ++cluster_.master_reads[key];
     return world_.read(key);
   }
 
