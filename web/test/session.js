@@ -161,7 +161,10 @@ const STEPS = {
 
   async "show the graph, the timeline and the past crash"() {
     await link("Dependencies").click();
-    await card("Graph").getByRole("link", { name: /^shop .*depends on stock/ }).waitFor();
+    const shop = await card("Graph").getByRole("link", { name: /^shop .*depends on stock/ }).boundingBox();
+    const stock = await card("Graph").getByRole("link", { name: /^stock / }).boundingBox();
+    assert.ok(shop.x + shop.width < stock.x, "a service is drawn left of its dependency");
+    assert.equal(shop.width, stock.width);
     await card("Links").getByRole("row", { name: "shop.store stock 2 0 0 0" }).waitFor();
     await checkAccessibility();
     await link("Timeline").click();

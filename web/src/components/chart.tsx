@@ -105,7 +105,7 @@ function plotOptions(
 export function Chart({ spec, samples, range }: { spec: ChartSpec; samples: Usage; range: ChartRange }) {
   const usage = useMemo(() => withGaps(samples), [samples]);
   const box = useRef<HTMLDivElement>(null);
-  const plot = useRef<uPlot>();
+  const plot = useRef<uPlot>(null);
   const latestRange = useRef(range);
   latestRange.current = range;
   const [{ index: hovered, mark }, setHover] = useState<Hover>({ index: null });

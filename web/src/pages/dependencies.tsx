@@ -13,11 +13,13 @@ import { href, useParameter } from "../lib/route";
 
 const MAX_NODES = 150; // a larger graph is unreadable, and its layout blocks the page
 
+const sizeStyle = ({ width, height }: typeof NODE_SIZE) => ({ width: `${width}px`, height: `${height}px` });
+
 function ServiceNode({ node: { service, health, depends_on } }: { node: DependencyNode }) {
   const dependencies = depends_on.length ? `, depends on ${depends_on.join(", ")}` : "";
   return (
-    <a class={`node ${toneOf(health)}`} href={href("services", service)} style={NODE_SIZE} title={service}
-      aria-label={`${service} ${statusLabel(health)}${dependencies}`}>
+    <a class={`node ${toneOf(health)}`} href={href("services", service)} style={sizeStyle(NODE_SIZE)}
+      title={service} aria-label={`${service} ${statusLabel(health)}${dependencies}`}>
       <span class="name">{service}</span> <Status of={health} />
     </a>
   );
@@ -30,7 +32,7 @@ function GraphView({ nodes }: { nodes: DependencyNode[] }) {
   const onChange = (from: string, to: string) => nodes.find(({ service }) => service === from)?.on_change[to] ?? "none";
   return (
     <div class="scroll canvas">
-      <div class="graph" style={{ width, height }}>
+      <div class="graph" style={sizeStyle({ width, height })}>
         <svg width={width} height={height} aria-hidden="true">
           <marker id="arrow" viewBox="0 0 8 8" refX="8" refY="4" markerWidth="8" markerHeight="8"
             markerUnits="userSpaceOnUse" orient="auto">
@@ -44,10 +46,10 @@ function GraphView({ nodes }: { nodes: DependencyNode[] }) {
           ))}
         </svg>
         {nodes.map((node) => {
-          const corner = corners.get(node.service);
+          const { x, y } = corners.get(node.service) ?? { x: 0, y: 0 };
           const activate = () => setActive(node.service);
           return (
-            <div key={node.service} style={{ left: corner?.x, top: corner?.y }} onMouseEnter={activate}
+            <div key={node.service} style={{ left: `${x}px`, top: `${y}px` }} onMouseEnter={activate}
               onFocusIn={activate} onMouseLeave={() => setActive("")} onFocusOut={() => setActive("")}>
               <ServiceNode node={node} />
             </div>
