@@ -28,9 +28,9 @@ endif()
 function(clusterctl_precompile NAME)
   file(CONFIGURE OUTPUT ${PROJECT_BINARY_DIR}/pch.cc CONTENT "")
   add_library(${NAME} OBJECT EXCLUDE_FROM_ALL ${PROJECT_BINARY_DIR}/pch.cc)
-  target_precompile_headers(${NAME} PRIVATE <algorithm> <chrono> <condition_variable> <deque> <functional> <map>
-                            <memory> <mutex> <optional> <set> <string> <thread> <variant> <vector> <fmt/format.h>
-                            <nlohmann/json.hpp> <tl/expected.hpp> ${ARGN})
+  target_precompile_headers(${NAME} PRIVATE <algorithm> <chrono> <condition_variable> <deque> <expected> <functional>
+                            <map> <memory> <mutex> <optional> <set> <string> <thread> <variant> <vector> <fmt/format.h>
+                            <nlohmann/json.hpp> ${ARGN})
 endfunction()
 
 # Compiles TARGET with the header instances/PART.h, and links its users with the code of that header.

@@ -1,6 +1,6 @@
 # Warnings are errors in CI, and with the compilers that CI uses. Those of another compiler must not stop a user's build.
 set(WERROR "")
-if("$ENV{CLUSTERCTL_WERROR}" OR "${CMAKE_CXX_COMPILER_ID} ${CMAKE_CXX_COMPILER_VERSION}" MATCHES "^(GNU 12|Clang 14)\\.")
+if("$ENV{CLUSTERCTL_WERROR}" OR "${CMAKE_CXX_COMPILER_ID} ${CMAKE_CXX_COMPILER_VERSION}" MATCHES "^(GNU 16|Clang 22)\\.")
   set(WERROR -Werror)
 endif()
 
@@ -8,10 +8,10 @@ endif()
 add_compile_options(-Wall -Wextra -Wpedantic -Wconversion -Wshadow ${WERROR} -ffunction-sections
                     -fdata-sections -fPIE)
 if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
-  # g++ 12 gives false positives of this one in std::string at -O2 (GCC bug 105329).
-  add_compile_options(-Wno-restrict)
-  # And of these at -O1, wherever it inlines an append to a short string.
+  # These give false positives wherever the optimizer inlines a short string or an optional.
   add_compile_options(-Wno-array-bounds -Wno-stringop-overread -Wno-stringop-overflow -Wno-maybe-uninitialized)
+else()
+  add_compile_options(-Wno-c2y-extensions)  # __COUNTER__
 endif()
 add_link_options(-Wl,--gc-sections)
 if(CLUSTERCTL_SANITIZE)
@@ -25,13 +25,6 @@ if(CLUSTERCTL_SANITIZE)
   if(CMAKE_CXX_COMPILER_ID STREQUAL "Clang")
     # The same checks, as calls instead of inline code: a tenth less compile time.
     add_compile_options($<$<COMPILE_LANGUAGE:CXX>:-fsanitize-address-outline-instrumentation>)
-    # The code tests GCC's macros, which clang 14 does not define.
-    foreach(SANITIZER address thread)
-      if(CLUSTERCTL_SANITIZE MATCHES ${SANITIZER})
-        string(TOUPPER ${SANITIZER} MACRO)
-        add_compile_definitions(__SANITIZE_${MACRO}__)
-      endif()
-    endforeach()
   endif()
 endif()
 if(CMAKE_BUILD_TYPE STREQUAL "Release")

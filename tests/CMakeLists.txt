@@ -1,3 +1,6 @@
+# With clang, doctest 2.4.9 includes <ciso646>, which libstdc++ answers with a #warning.
+add_compile_options($<$<CXX_COMPILER_ID:Clang>:-Wno-cpp>)
+
 add_subdirectory(sim)
 if(CLUSTERCTL_UNIT)
   add_subdirectory(unit)

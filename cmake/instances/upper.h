@@ -4,7 +4,6 @@
 #include <filesystem>
 #include <sstream>
 
-#include "base/append.h"
 #include "base/stored_format.h"
 #include "base/temp_dir.h"
 #include "base/text.h"

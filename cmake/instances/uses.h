@@ -30,7 +30,7 @@ void useValue(T& value, const T& other) {
 template <typename T>
 cctl::Result<void> useResult(cctl::Result<T>& result, const cctl::Result<T>& other) {
   std::destroy_at(&result);
-  if (!result || !other.has_value()) return tl::unexpected(std::move(result).error());
+  if (!result || !other.has_value()) return std::unexpected(std::move(result).error());
   if (!other) return cctl::fail(result.error().message.empty() ? other.error() : result.error());
   if constexpr (!std::is_void_v<T>) {
     (void)(&*result == &*other);

@@ -1,5 +1,4 @@
 clusterctl_layer(base OPTIMIZE 2)
-target_include_directories(layer_base SYSTEM PUBLIC ${TL_EXPECTED_INCLUDE})
 # libcrypto as an archive: only its low-level SHA-256 is used here, which stays small when static.
 target_include_directories(layer_base SYSTEM PRIVATE ${OPENSSL_INCLUDE_DIR})
 target_link_libraries(layer_base PUBLIC ${CRYPTO_LIBRARIES})

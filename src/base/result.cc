@@ -57,7 +57,7 @@ Error Error::context(std::string_view where) const {
   return Error{code, fmt::format("{}: {}", where, message), cause};
 }
 
-tl::unexpected<Error> failErrno(int errno_value, std::string_view what) {
+std::unexpected<Error> failErrno(int errno_value, std::string_view what) {
   return fail(Error{codeOfErrno(errno_value),
                     fmt::format("{}: {}", what, std::generic_category().message(errno_value)),
                     errno_value == EEXIST ? Cause::kAlreadyExists : Cause::kUnspecified});

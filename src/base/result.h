@@ -3,9 +3,9 @@
 
 #include <fmt/format.h>
 
+#include <expected>
 #include <string>
 #include <string_view>
-#include <tl/expected.hpp>
 #include <utility>
 
 namespace cctl {
@@ -67,18 +67,18 @@ struct [[nodiscard]] Error {
 };
 
 template <typename T>
-using Result = tl::expected<T, Error>;
+using Result = std::expected<T, Error>;
 
 // return fail(Code::kNotFound, "{}: no such release; add it with …", name);
 template <typename... Args>
-tl::unexpected<Error> fail(Code code, fmt::format_string<Args...> format, Args&&... args) {
-  return tl::unexpected<Error>(Error{code, fmt::format(format, std::forward<Args>(args)...)});
+std::unexpected<Error> fail(Code code, fmt::format_string<Args...> format, Args&&... args) {
+  return std::unexpected<Error>(Error{code, fmt::format(format, std::forward<Args>(args)...)});
 }
 
-inline tl::unexpected<Error> fail(Error error) { return tl::unexpected<Error>(std::move(error)); }
+inline std::unexpected<Error> fail(Error error) { return std::unexpected<Error>(std::move(error)); }
 
 // "WHAT: strerror(errno_value)", with kNoSpace for ENOSPC and EDQUOT, kNotFound for ENOENT.
-tl::unexpected<Error> failErrno(int errno_value, std::string_view what);
+std::unexpected<Error> failErrno(int errno_value, std::string_view what);
 
 }  // namespace cctl
 
@@ -87,14 +87,14 @@ tl::unexpected<Error> failErrno(int errno_value, std::string_view what);
 #define CCTL_CONCAT_(a, b) a##b
 #define CCTL_CONCAT(a, b) CCTL_CONCAT_(a, b)
 #define CCTL_TRY(target, expression) CCTL_TRY_(CCTL_CONCAT(result_, __LINE__), target, expression)
-#define CCTL_TRY_(temporary, target, expression)                       \
-  auto temporary = (expression);                                       \
-  if (!temporary) return tl::unexpected(std::move(temporary).error()); \
+#define CCTL_TRY_(temporary, target, expression)                        \
+  auto temporary = (expression);                                        \
+  if (!temporary) return std::unexpected(std::move(temporary).error()); \
   target = std::move(*temporary)
 // The same for Result<void>.
 #define CCTL_CHECK(expression) CCTL_CHECK_(CCTL_CONCAT(check_, __COUNTER__), expression)
-#define CCTL_CHECK_(temporary, expression)                 \
-  do {                                                     \
-    if (auto temporary = (expression); !temporary)         \
-      return tl::unexpected(std::move(temporary).error()); \
+#define CCTL_CHECK_(temporary, expression)                  \
+  do {                                                      \
+    if (auto temporary = (expression); !temporary)          \
+      return std::unexpected(std::move(temporary).error()); \
   } while (false)

@@ -397,10 +397,10 @@ Result<ParsedLine> parseLine(const std::vector<Command>& table,
   const auto with_inventory = [&](const Error& error) {
     return Error{error.code, Advice(parsed.globals.inventory).in(error.message)};
   };
-  CCTL_CHECK(checkLeadingHabit(app, all, arguments).map_error(with_inventory));
+  CCTL_CHECK(checkLeadingHabit(app, all, arguments).transform_error(with_inventory));
   CCTL_CHECK(checkTerminalHabit(parsed, arguments));
   if (!missing.empty()) return fail(Code::kUsage, "{}", missing);
-  CCTL_TRY(parsed.run, chosen(app, all).map_error(with_inventory));
+  CCTL_TRY(parsed.run, chosen(app, all).transform_error(with_inventory));
   CCTL_CHECK(checkSeparator(all, arguments));
   CCTL_CHECK(checkEmptyValues(app));
   parsed.globals.has_lock_wait = app.count("--lock-wait") > 0;

@@ -155,7 +155,7 @@ Result<void> Context::checkKnown(const ServiceName& service) {
   // Without a quorum nobody can tell, and hosts may well run it.
   const auto desired = ops::readDesired(*registers, service);
   if (!desired || desired->revision != 0) return {};
-  return inventory->service(service.str()).map([](const Manifest*) {});
+  return inventory->service(service.str()).transform([](const Manifest*) {});
 }
 
 Result<Millis> Context::lockWait() const {

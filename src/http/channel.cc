@@ -27,7 +27,7 @@ std::string tlsProblem() {
   return reason != nullptr ? reason : "unknown TLS error";
 }
 
-tl::unexpected<Error> socketFailure() {
+std::unexpected<Error> socketFailure() {
   return fail(Code::kUnreachable, "{}", std::generic_category().message(errno));
 }
 

@@ -113,7 +113,7 @@ Result<void> readResponse(Channel& channel, std::string& input, Parser& parser,
     if (message.body.size() > body_limit)
       return fail(Code::kUnknownOutcome, "the response exceeds {} bytes", body_limit);
     if (parser.isDone()) return {};
-    CCTL_TRY(const bool is_open, channel.read(input, patience).map_error(afterSending));
+    CCTL_TRY(const bool is_open, channel.read(input, patience).transform_error(afterSending));
     if (is_open) continue;
     parser.endOfInput();
     if (!parser.isDone())

@@ -38,7 +38,7 @@ Result<void> download(std::string url, const Client::OnBody& on_body, Deadline d
     const std::string server = parsed.authority.text();
     if (!parsed.tls) return fail(Code::kBadInput, "the URL of {} does not use HTTPS", server);
     CCTL_TRY(const Response response,
-             client.send({"GET", url}, deadline, cancel, on_body).map_error(asTransient));
+             client.send({"GET", url}, deadline, cancel, on_body).transform_error(asTransient));
     const int status = response.status;
     if (status / 100 == 2) return {};
     const std::optional<std::string> location = findHeader(response.headers, "location");

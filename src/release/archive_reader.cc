@@ -187,7 +187,7 @@ class LibarchiveReader final : public ArchiveReader {
   // tar does not read access control lists unless it is asked to.
   bool isAboutAcl() const { return reason().find("SCHILY.acl") != std::string_view::npos; }
 
-  tl::unexpected<Error> readError() const {
+  std::unexpected<Error> readError() const {
     if (decompression_error_) return fail(*decompression_error_);
     if (fd_ < 0)
       return fail(Code::kBadInput,

@@ -135,7 +135,7 @@ void noteFact(std::string_view line, ProbedHost& host) {
   if (key == "user") host.users.insert(value);
 }
 
-tl::unexpected<Error> failParse(std::string_view output) {
+std::unexpected<Error> failParse(std::string_view output) {
   return fail(Code::kCorrupt,
               "the host did not say what it is: is its login shell or /bin/sh in order? It printed "
               "\"{}\"",

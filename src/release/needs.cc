@@ -4,7 +4,6 @@
 #include <filesystem>
 #include <map>
 
-#include "base/append.h"
 #include "model/core/image_layout.h"
 #include "model/core/release_tree.h"
 
@@ -145,7 +144,7 @@ std::vector<std::string> releaseWarnings(const ReleaseInfo& release) {
   std::vector<std::string> warnings;
   if (const auto same = checkOneMachine(release.elf); !same)
     warnings.emplace_back("it has ELF files for several machines: each host can run only its own");
-  appendTo(warnings, dynamicWarnings(release));
+  warnings.append_range(dynamicWarnings(release));
   addFew(unreachedWarnings(release), "programs do not reach their libraries", warnings);
   std::vector<std::string> dangling = danglingLinks(release.files);
   for (std::string& path : dangling) path += " is a symbolic link to something that is not there";

@@ -279,8 +279,8 @@ Result<std::vector<T>> namesIn(const std::string& directory, Result<T> (*parse)(
   return names;
 }
 
-tl::unexpected<Error> failNotFound(const std::string& service_directory, const std::string& store,
-                                   const ServiceName& service, const Version& version) {
+std::unexpected<Error> failNotFound(const std::string& service_directory, const std::string& store,
+                                    const ServiceName& service, const Version& version) {
   std::vector<std::string> there;
   if (const auto versions = namesIn(service_directory, parseVersion))
     for (const Version& other : *versions) there.push_back(other.str());
@@ -293,14 +293,14 @@ tl::unexpected<Error> failNotFound(const std::string& service_directory, const s
 }
 
 // A release that was changed.
-tl::unexpected<Error> failDamaged(const std::string& directory, std::string_view what) {
+std::unexpected<Error> failDamaged(const std::string& directory, std::string_view what) {
   return fail(Code::kRefused,
               "{}: {}: the store was changed by hand, or written by an older clusterctl; remove "
               "this directory and add the release again from its original files",
               directory, what);
 }
 
-tl::unexpected<Error> failOther(const ReleaseInfo& stored, const ReleaseInfo& ours) {
+std::unexpected<Error> failOther(const ReleaseInfo& stored, const ReleaseInfo& ours) {
   return fail(Code::kRefused,
               "{0} is in the store already with other content ({1}): a version never changes; give "
               "this one a new version, or if {0} was never deployed or pushed, first run "
@@ -438,7 +438,7 @@ Result<StoreListing> ReleaseStore::list(const std::optional<ServiceName>& servic
       const auto summary = readSummary(releaseDirectory(name, version));
       auto release = summary && summary->service == name && summary->version == version
                          ? Result<ReleaseSummary>(*summary)
-                         : load(name, version).map(summarize);
+                         : load(name, version).transform(summarize);
       if (release)
         listing.releases.push_back(std::move(*release));
       else

@@ -168,7 +168,7 @@ class Scanner {
 
   void addProblem(std::string text) { problems_.push_back(std::move(text)); }
 
-  tl::unexpected<Error> refuse(const std::string& path) const {
+  std::unexpected<Error> refuse(const std::string& path) const {
     const size_t shown = std::min(problems_.size(), kMaxProblems);
     std::string text;
     for (size_t i = 0; i < shown; ++i) text += fmt::format("\n  {}", problems_[i]);
@@ -198,7 +198,7 @@ class Scanner {
   std::set<std::string> unmatched_;  // of the patterns for executables
 };
 
-tl::unexpected<Error> failChanged(const std::string& path) {
+std::unexpected<Error> failChanged(const std::string& path) {
   return fail(Code::kError,
               "{} changed while it was read: wait until what writes it is done, and add it again",
               path);

@@ -54,7 +54,7 @@ std::string shownType(std::string_view type) {
   return text;
 }
 
-tl::unexpected<Error> failCut(std::string_view what) {
+std::unexpected<Error> failCut(std::string_view what) {
   return fail(Code::kBadInput, "the {} is cut short or damaged", what);
 }
 

@@ -33,7 +33,7 @@ uint64_t zipNumber(std::string_view bytes, size_t at, size_t width) {
   return number;
 }
 
-tl::unexpected<Error> damagedZipDirectory() {
+std::unexpected<Error> damagedZipDirectory() {
   return fail(Code::kBadInput, "the zip file's directory is damaged");
 }
 

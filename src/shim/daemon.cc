@@ -259,7 +259,7 @@ void Daemon::loadState() {
 // Services first: whoever wants to talk can wait, and making sockets takes a while on a busy disk.
 // None of them keeps services from being supervised.
 Result<void> Daemon::start() {
-  listeners_.add(paths::notifySocket(host_.root), [this] { return listenToServices(); });
+  (void)listeners_.add(paths::notifySocket(host_.root), [this] { return listenToServices(); });
   ops_.resumeAlerts();
   ops_.links().resume();
   ops_.ingress().followInstances();
@@ -271,7 +271,7 @@ Result<void> Daemon::start() {
   names_.localChange();  // also of what did not come up
   auto reachable =
       listeners_.add(paths::controlSocket(host_.root), [this] { return listenToControl(); });
-  listeners_.add(paths::namingSocket(host_.root), [this] { return listenToReaders(); });
+  (void)listeners_.add(paths::namingSocket(host_.root), [this] { return listenToReaders(); });
   return reachable;
 }
 

@@ -246,14 +246,14 @@ Result<int> runRelay(Arguments& arguments) {
   if (!root.empty()) {
     CCTL_CHECK(nothingElse(arguments));
     CCTL_TRY(Fd fd, connectShim(root));
-    return relay(std::move(fd)).map([] { return 0; });
+    return relay(std::move(fd)).transform([] { return 0; });
   }
   if (arguments.rest().size() != 1)
     return fail(Code::kUsage, "relay needs --root ROOT or a socket");
   const std::string& socket = arguments.rest().front();
   const std::string owner = socket.substr(0, socket.rfind("/run/"));
   CCTL_TRY(Fd fd, socket == paths::controlSocket(owner) ? connectShim(owner) : connectUnix(socket));
-  return relay(std::move(fd)).map([] { return 0; });
+  return relay(std::move(fd)).transform([] { return 0; });
 }
 
 Result<int> runInfo(Arguments& arguments) {
@@ -271,7 +271,7 @@ Result<int> runStopWithHost(Arguments& arguments) {
 }
 
 Result<int> runKeepRun(Arguments&) {
-  return runKeeper().map([] { return 0; });
+  return runKeeper().transform([] { return 0; });
 }
 
 // Its argument only shows in `ps` whose container it is.
@@ -284,14 +284,14 @@ Result<int> runForward(Arguments& arguments) {
   CCTL_CHECK(nothingElse(arguments));
   if (!control) return fail(Code::kUsage, "only the shim itself starts `forward`");
   CCTL_TRY(Fd for_runners, listenForRunners(root));
-  return runForwarder(std::move(control), std::move(for_runners), std::move(digest)).map([] {
+  return runForwarder(std::move(control), std::move(for_runners), std::move(digest)).transform([] {
     return 0;
   });
 }
 
 Result<int> runNat(Arguments& arguments) {
   CCTL_CHECK(nothingElse(arguments));
-  return setUpNat().map([](const NatState&) { return 0; });
+  return setUpNat().transform([](const NatState&) { return 0; });
 }
 
 Result<int> runTryNetwork(Arguments& arguments) {
@@ -300,7 +300,7 @@ Result<int> runTryNetwork(Arguments& arguments) {
   CCTL_CHECK(nothingElse(arguments));
   int port = 0;
   std::from_chars(port_text.data(), port_text.data() + port_text.size(), port);
-  return tryNetwork(address, port).map([] { return 0; });
+  return tryNetwork(address, port).transform([] { return 0; });
 }
 
 Result<int> runVersion(Arguments&) {

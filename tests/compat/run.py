@@ -65,6 +65,7 @@ def build_released(commit):
         unpacked.rename(source)
     say(f"== building {commit} in {build}")
     subprocess.run(["cmake", "-S", source, "-B", build, "-G", "Ninja", "-DCMAKE_BUILD_TYPE=Release",
+                    "-DCMAKE_C_COMPILER=/usr/bin/gcc", "-DCMAKE_CXX_COMPILER=/usr/bin/g++",
                     "-DCLUSTERCTL_UNITY=ON", "-DBUILD_TESTING=OFF", "-DCLUSTERCTL_DASHBOARD=OFF"], check=True)
     subprocess.run(["cmake", "--build", build, "--target", "clusterctl"], check=True)
     return build

@@ -49,5 +49,5 @@ if(CLUSTERCTL_SANITIZE MATCHES address AND CMAKE_CXX_COMPILER_ID STREQUAL "Clang
   target_compile_options(libfuzzer_formats PRIVATE -fsanitize=fuzzer)
   target_link_options(libfuzzer_formats PRIVATE -fsanitize=fuzzer)
   target_link_libraries(libfuzzer_formats PRIVATE fmt_archive ${CRYPTO_ARCHIVE} ${STATIC_zstd} ${STATIC_z})
-  target_precompile_headers(libfuzzer_formats PRIVATE <chrono> <functional> <map> <fmt/format.h> <tl/expected.hpp>)
+  target_precompile_headers(libfuzzer_formats PRIVATE <chrono> <expected> <functional> <map> <fmt/format.h>)
 endif()

@@ -21,10 +21,10 @@ def compiler_flags(builds: Sequence[Path]) -> list[str]:
     for build in builds:
         for entry in json.loads((build / "compile_commands.json").read_text()):
             for word in shlex.split(entry["command"].replace(" -isystem ", " -isystem")):
-                if word.startswith(("-I", "-isystem", "-D")):
+                if word.startswith(("-I", "-isystem", "-D", "--gcc-install-dir")):
                     flags.setdefault(word.partition("=")[0], word)
     flags.pop("-isystem/usr/include", None)  # an assembly file has it, and it breaks #include_next
-    return ["-std=c++20", "-ferror-limit=0", *flags.values()]
+    return ["-std=c++23", "-ferror-limit=0", *flags.values()]
 
 
 def _component(name: str) -> str:
@@ -65,8 +65,9 @@ def _check_unit(root: Path, files: Sequence[str], flags: Sequence[str], joined: 
         unit.write("".join(f'#include "{root / name}"\n' for name in files))
         unit.flush()
         only_these = json.dumps([{"name": f"/{name}"} for name in files])
-        done = subprocess.run(["clang-tidy", "--quiet", f"--config-file={root / '.clang-tidy'}", "--header-filter=.*",
-                               f"--line-filter={only_these}", unit.name, "--", *flags], capture_output=True, text=True)
+        done = subprocess.run(["clang-tidy-22", "--quiet", f"--config-file={root / '.clang-tidy'}",
+                               "--header-filter=.*", f"--line-filter={only_these}", unit.name, "--", *flags],
+                              capture_output=True, text=True)
     if done.returncode == 0:
         return ""
     if "[clang-diagnostic-error]" in done.stdout and len(files) > 1:

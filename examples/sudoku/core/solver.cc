@@ -54,7 +54,7 @@ constexpr Tables makeTables() {
 constexpr Tables kTables = makeTables();
 
 bool isSingle(Mask mask) { return std::has_single_bit(mask); }
-Mask lowestBit(Mask mask) { return static_cast<Mask>(mask & (~mask + 1U)); }
+Mask lowestBit(Mask mask) { return static_cast<Mask>(mask & -mask); }
 
 // The candidates of every cell. All members return false once the grid is contradictory.
 class Grid {

@@ -324,7 +324,7 @@ Result<int> runDoctor(Context& context) {
   for (const ops::HostExam& exam : examination.exams)
     for (ops::Finding& finding : ops::findTroubles(*inventory, exam, thisBuild()))
       examination.findings.push_back(std::move(finding));
-  appendTo(examination.findings, ops::findMissingBackups(*inventory));
+  examination.findings.append_range(ops::findMissingBackups(*inventory));
   CCTL_TRY(const bool is_initialized, inventory->registry_engine == RegistryEngine::kEtcd
                                           ? addEtcdFindings(context, examination)
                                           : addBuiltinFindings(context, hosts, examination));

@@ -151,7 +151,7 @@ Result<void> upgradeAfterShims(Context& context,
   CCTL_TRY(const Inventory* inventory, context.inventory());
   if (untold.empty() || (!has_registry && inventory->registry_engine != RegistryEngine::kEtcd))
     return {};
-  return upgradeCluster(context, untold).map_error([](const Error& error) {
+  return upgradeCluster(context, untold).transform_error([](const Error& error) {
     return error.context("the shims are in place, but the rest of the cluster may be older");
   });
 }

@@ -2,7 +2,6 @@
 #include <CLI/CLI.hpp>
 #include <nlohmann/json.hpp>
 
-#include "base/append.h"
 #include "base/file.h"
 #include "cli/command.h"
 #include "cli/exit_codes.h"
@@ -112,7 +111,7 @@ Result<int> runValidate(Context& context) {
   const std::string& dir = context.globals().inventory;
   LoadedInventory loaded = loadInventory(DiskFiles(), dir);
   if (loaded.ok()) loaded.problems = renderProblems(*loaded.inventory);
-  if (loaded.ok()) appendTo(loaded.warnings, secretArgumentWarnings(*loaded.inventory));
+  if (loaded.ok()) loaded.warnings.append_range(secretArgumentWarnings(*loaded.inventory));
   const auto& readable = loaded.ok() ? loaded.inventory : loaded.usable;
   if (readable)
     for (Problem& problem : signerProblems(*readable))

@@ -3,7 +3,6 @@
 #include <nlohmann/json.hpp>
 #include <set>
 
-#include "base/append.h"
 #include "cli/command.h"
 #include "cli/commands/cluster_releases.h"
 #include "cli/commands/release_add.h"
@@ -294,7 +293,7 @@ Result<int> runPrune(Context& context, const PruneOptions& options) {
   CCTL_TRY(ops::Operation * operation, context.operation());
   if (options.service.empty()) {
     CCTL_TRY(const std::vector<ServiceName> retired, retiredServices(*operation));
-    appendTo(services, retired);
+    services.append_range(retired);
   }
   const bool dry_run = context.globals().dry_run;
   ops::HostErrors missed;

@@ -2,7 +2,6 @@
 #include <CLI/CLI.hpp>
 #include <nlohmann/json.hpp>
 
-#include "base/append.h"
 #include "base/typed_time.h"
 #include "cli/command.h"
 #include "cli/exit_codes.h"
@@ -310,8 +309,8 @@ Result<int> retireProcesses(Context& context, RetireOptions options) {
     CCTL_TRY(const ops::RetireView view, ops::examineRetire(*operation, process));
     whole.placement.insert(whole.placement.end(), view.placement.begin(), view.placement.end());
     showPastClients(context, process, view);
-    appendTo(whole.busy_routes, view.busy_routes);
-    if (view.exists()) appendTo(whole.clients.watchers, view.clients.watchers);
+    whole.busy_routes.append_range(view.busy_routes);
+    if (view.exists()) whole.clients.watchers.append_range(view.clients.watchers);
     for (const HttpRoute& route : view.borrowing_routes)
       if (!target.includes(ServiceName(route.service))) whole.borrowing_routes.push_back(route);
     for (const ServiceName& dependent : view.dependants)

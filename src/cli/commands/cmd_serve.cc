@@ -166,7 +166,7 @@ Result<int> runServe(Context& context, const ServeOptions& options) {
   if (!options.agent_config.empty())
     return serve::runInstalledAgent(options.release_dir, options.agent_config, logMasterLine,
                                     context.cancel())
-        .map([]() -> int { return kExitOk; });
+        .transform([]() -> int { return kExitOk; });
   return options.release_dir.empty() ? runMaster(context, options)
                                      : runInstalledMaster(context, options);
 }

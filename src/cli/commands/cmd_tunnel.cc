@@ -85,7 +85,7 @@ Result<int> runTunnel(Context& context, const TunnelOptions& options) {
     follower.emplace(*fleet, dialer, *index);
   }
   CCTL_TRY(const Endpoint first,
-           dialer.dial(index).map([](const auto& trial) { return trial.endpoint; }));
+           dialer.dial(index).transform([](const auto& trial) { return trial.endpoint; }));
   // Not the service's own number: a local program would take production for its test database.
   CCTL_TRY(const ssh::LocalPort port, ssh::openLocalPort(static_cast<uint16_t>(options.listen)));
   printTunnel(context, *inventory, first, port.number);

@@ -5,7 +5,6 @@
 #include <nlohmann/json.hpp>
 #include <thread>
 
-#include "base/append.h"
 #include "cli/command.h"
 #include "cli/commands/log_files.h"
 #include "cli/exit_codes.h"
@@ -141,7 +140,7 @@ class LogPrinter {
       prefixes_.push_back(sources.current.size() > 1 ? one.instance.text() + ": " : "");
     for (const Placed& one : sources.former)
       prefixes_.push_back(fmt::format("{}@{}: ", one.instance, one.host));
-    appendTo(placed_, sources.former);
+    placed_.append_range(sources.former);
   }
 
   void add(size_t log, std::string_view line) {
@@ -191,7 +190,7 @@ Result<int> runLogs(Context& context, const LogsOptions& options) {
   CCTL_TRY(const ops::LogSources sources, loggedInstances(context, options, since));
   CCTL_TRY(ops::Operation * operation, context.operation());
   std::vector<Placed> placed = sources.current;
-  appendTo(placed, sources.former);
+  placed.append_range(sources.former);
   const auto is_former = [&](size_t i) { return i >= sources.current.size(); };
   std::vector<HostName> hosts;
   for (const Placed& one : placed) hosts.push_back(one.host);

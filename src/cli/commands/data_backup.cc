@@ -4,7 +4,6 @@
 
 #include <CLI/CLI.hpp>
 
-#include "base/append.h"
 #include "cli/exit_codes.h"
 #include "cli/format/plan_text.h"
 #include "cli/format/report.h"
@@ -95,7 +94,7 @@ Result<std::vector<ops::BackedUp>> backUpProcesses(Context& context, const std::
   std::vector<ops::BackedUp> all;
   for (const Target& one : targets) {
     CCTL_TRY(const auto more, ops::backUp(*operation, {one, force, context.globals().dry_run}));
-    appendTo(all, more);
+    all.append_range(more);
   }
   return all;
 }

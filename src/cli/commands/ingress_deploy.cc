@@ -10,7 +10,7 @@ Result<void> deployIngress(Context& context, const ops::RolloutOptions& options)
   const ops::DeployRequest request{options, ServiceName(kIngressService), Version(kSystemVersion)};
   context.progress().phase("deploying the ingress");
   CCTL_TRY(const ops::DeployOutcome outcome,
-           ops::deploy(*operation, request).map(ops::combineOutcomes));
+           ops::deploy(*operation, request).transform(ops::combineOutcomes));
   if (!outcome.error) return {};
   return fail(outcome.error->code, "the ingress was not deployed:\n{}{}",
               failureSummary(outcome.failures, context.globals().verbose > 0),

@@ -6,7 +6,6 @@
 #include <nlohmann/json.hpp>
 #include <set>
 
-#include "base/append.h"
 #include "base/split.h"
 #include "cli/terminal/escape.h"
 #include "cli/terminal/output.h"
@@ -62,7 +61,7 @@ Result<std::vector<Result<protocol::Empty>>> printLogFiles(
     Context& context, const ops::LogSources& sources, const protocol::LogFilesRequest& request) {
   CCTL_TRY(ops::Operation * operation, context.operation());
   Placement placed = sources.current;
-  appendTo(placed, sources.former);
+  placed.append_range(sources.former);
   const bool names_file = request.pattern.find_first_of("*?[") != std::string::npos;
   std::mutex printing;
   std::atomic<bool> has_match = false;

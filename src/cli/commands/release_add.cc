@@ -48,7 +48,7 @@ Result<void> downloadTo(Context& context, const std::string& url, const std::str
     return writeAll(file.get(), bytes);
   };
   return http::download(url, store, Deadline::in(kLongestDownload), &context.cancel())
-      .map_error([](const Error& error) { return error.context("the download failed"); });
+      .transform_error([](const Error& error) { return error.context("the download failed"); });
 }
 
 Result<void> checkSourceOptions(const SourceOptions& options) {

@@ -1,6 +1,5 @@
 #include "cli/commands/release_secrets.h"
 
-#include "base/append.h"
 #include "model/config/private_files.h"
 #include "model/core/image_layout.h"
 #include "release/secret_scan.h"
@@ -37,7 +36,7 @@ Result<void> checkReleaseSecrets(Context& context, release::SourceTree& tree, bo
   CCTL_TRY(const Inventory* inventory, context.inventory());
   CCTL_TRY(const release::SecretScan scan,
            release::scanForSecrets(tree, privatePathsOf(*inventory)));
-  appendTo(tree.private_paths, scan.keys);
+  tree.private_paths.append_range(scan.keys);
   if (scan.named.empty()) return {};
   const std::string text = describeSecretFiles(scan.named, is_built);
   if (!is_stored) return fail(Code::kRefused, "nothing was added: {}", text);

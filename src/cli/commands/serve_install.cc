@@ -95,7 +95,7 @@ Result<ops::MastersOutcome> installAndRaise(Context& context, const ops::Masters
   CCTL_TRY(ops::MastersOutcome outcome, ops::installMasters(*operation, request));
   if (outcome.leader.empty()) return outcome;
   CCTL_CHECK(serve::storeAlertSecrets(*operation, alert_secrets));
-  return finishUpgrade(*operation).map([&] { return std::move(outcome); });
+  return finishUpgrade(*operation).transform([&] { return std::move(outcome); });
 }
 
 void printMasterAnswer(Context& context, const std::string& subject, const Result<void>& result) {

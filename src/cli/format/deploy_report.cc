@@ -211,7 +211,7 @@ int showOutcomes(Context& context, const ops::DeployRequest& request,
   if (exit_code == kExitOk && is_partial && !request.dry_run) exit_code = kExitPartial;
   warnMissed(context, outcome.propagation.missed);
   std::vector<std::string> urls;
-  for (const ops::DeployOutcome& one : processes) appendTo(urls, one.urls);
+  for (const ops::DeployOutcome& one : processes) urls.append_range(one.urls);
   if (context.json()) {
     if (!outcome.advice.empty()) context.progress().warning("", outcome.advice);
     if (!outcome.next.empty()) context.progress().warning("", ops::remediesText(outcome.next));

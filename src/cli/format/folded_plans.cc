@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <set>
 
-#include "base/append.h"
 #include "cli/format/plan_text.h"
 #include "model/core/node_set.h"
 
@@ -53,7 +52,7 @@ FoldedPlans foldPlans(const std::vector<ops::ServicePlan>& plans, const Painter&
     for (const ops::ServicePlan* plan : same) {
       folded[plan->service] = "";
       names.push_back(plan->service.str());
-      appendTo(changes, plan->changes());
+      changes.append_range(plan->changes());
     }
     const std::string title = fmt::format("{}: {}", foldNodeSet(names), countsText(changes));
     folded[same.front()->service] =

@@ -117,7 +117,7 @@ Result<int> changeThroughMaster(Context& context, Remote& remote) {
     return fail(unknownOutcome(started.error()));
   CCTL_CHECK(started);
   CCTL_TRY(const Json ended,
-           followOperation(context, remote.masters, *started).map_error(unknownOutcome));
+           followOperation(context, remote.masters, *started).transform_error(unknownOutcome));
   if (ended.at("output").is_string())
     context.print(ended.at("output"));
   else

@@ -4,7 +4,6 @@
 #include <nlohmann/json.hpp>
 #include <set>
 
-#include "base/append.h"
 #include "base/json.h"
 #include "cli/repository/secrets_file.h"
 #include "model/compose/words.h"
@@ -31,7 +30,7 @@ std::string commandYaml(const ApplicationDraft& draft, const std::string& comman
                         std::vector<std::string> words = {}) {
   if (draft.image && isAlphanumericOr(" _-./:,=@", command) &&
       shellLineOf(command) == fmt::format("exec {}", fmt::join(looseWordsOf(command), " ")))
-    appendTo(words, looseWordsOf(command));
+    words.append_range(looseWordsOf(command));
   else
     words.insert(words.end(), {"/bin/sh", "-c", shellLineOf(command)});
   return yamlWords(words);
@@ -98,13 +97,13 @@ ManifestLines processLines(const ApplicationDraft& draft, const std::string& nam
     lines.push_back("run: " + commandYaml(draft, command));
   }
   if (name == "web")
-    appendTo(lines, webLines(draft));
+    lines.append_range(webLines(draft));
   else
     lines.emplace_back("upgrade: {observe: 10s}");
   if (name != "web" && draft.image && draft.image->has_health_check)
     lines.emplace_back(
         R"(health: {ready: {exec: ["true"]}}   # HEALTHCHECK is for the web server)");
-  if (draft.processes.size() == 1) appendTo(lines, storageLines(draft));
+  if (draft.processes.size() == 1) lines.append_range(storageLines(draft));
   return lines;
 }
 
@@ -161,8 +160,8 @@ std::string manifestOfDraft(const ApplicationDraft& draft, const std::string& ho
   if (!draft.migration.empty())
     lines.push_back("hooks:\n  pre_deploy: " +
                     commandYaml(draft, draft.migration, wrapperOfHooks(draft)));
-  appendTo(lines, allProcessLines(draft));
-  appendTo(lines, settingLinesOf(draft));
+  lines.append_range(allProcessLines(draft));
+  lines.append_range(settingLinesOf(draft));
   return fmt::format("{}\n", fmt::join(lines, "\n"));
 }
 

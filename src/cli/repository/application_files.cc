@@ -2,7 +2,6 @@
 
 #include <algorithm>
 
-#include "base/append.h"
 #include "base/file.h"
 #include "cli/repository/work_tree.h"
 #include "cli/terminal/escape.h"
@@ -32,7 +31,7 @@ class DiskWithFiles final : public FileSource {
     for (const auto& [path, content] : added_)
       if (realPathOf(dir) / path.filename() == path) names.push_back(path.filename());
     if (names.empty()) return disk_.list(dir);
-    appendTo(names, disk_.list(dir).value_or(std::vector<std::string>()));
+    names.append_range(disk_.list(dir).value_or(std::vector<std::string>()));
     std::ranges::sort(names);
     return names;
   }

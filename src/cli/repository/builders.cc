@@ -3,7 +3,6 @@
 #include <cstdlib>
 #include <filesystem>
 
-#include "base/append.h"
 #include "base/digest.h"
 #include "base/subprocess.h"
 #include "serve/api/broadcast.h"
@@ -41,9 +40,9 @@ Result<void> BuildShell::run(const std::string& what,
   // With the variables of a git hook, a `git` in the build would change the user's repository.
   for (const char* name : {"CLUSTERCTL_TOKEN", "GIT_DIR", "GIT_WORK_TREE", "GIT_INDEX_FILE"})
     argv.insert(argv.end(), {"-u", name});
-  appendTo(argv, variables);
+  argv.append_range(variables);
   argv.insert(argv.end(), {"sh", "-c", R"(cd "$0" && exec "$@" >&2)", directory});
-  appendTo(argv, command);
+  argv.append_range(command);
   // An interrupted build ends with all of its processes.
   CCTL_TRY(const auto process, ssh::GuardedProcess::start({.argv = argv}));
   while (!process->exitStatus())
@@ -71,7 +70,7 @@ Result<void> buildImage(const BuildShell& shell, const ServiceName& service,
   // Their default format drops HEALTHCHECK.
   if (kind == "podman" || kind == "buildah")
     build.insert(build.end(), {"--format=docker", "--layers"});
-  appendTo(build, settings.options);
+  build.append_range(settings.options);
   build.emplace_back(".");
   CCTL_CHECK(shell.run(kind + " build", build));
   Result<void> saved =

@@ -3,7 +3,6 @@
 #include <CLI/CLI.hpp>
 #include <nlohmann/json.hpp>
 
-#include "base/append.h"
 #include "base/digest.h"
 #include "base/file.h"
 #include "base/temp_dir.h"
@@ -43,7 +42,7 @@ std::vector<std::string> directoriesToSkip(const Inventory& inventory) {
     const auto settings = DiskFiles().read(parent + name + "/cluster.yaml");
     if (!settings) continue;
     if (const auto other = loadInventoryOrError(DiskFiles(), parent + name))
-      appendTo(skipped, other->directories);
+      skipped.append_range(other->directories);
     else if (looksLikeInventory(*settings))
       skipped.push_back(parent + name);
   }

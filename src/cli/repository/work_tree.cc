@@ -1,6 +1,5 @@
 #include "cli/repository/work_tree.h"
 
-#include "base/append.h"
 #include "base/file.h"
 #include "base/split.h"
 #include "base/subprocess.h"
@@ -27,16 +26,16 @@ struct Repository {
     SubprocessRequest request{{"env"}, std::move(input), kLargestFileList};
     for (const char* name : {"GIT_DIR", "GIT_WORK_TREE", "GIT_INDEX_FILE", "GIT_LFS_SKIP_SMUDGE",
                              "GIT_LITERAL_PATHSPECS"})
-      appendTo(request.argv, GitWords{"-u", name});
+      request.argv.append_range(GitWords{"-u", name});
     if (!index.empty()) request.argv.push_back("GIT_INDEX_FILE=" + index);
-    appendTo(request.argv, GitWords{"sh", "-c", R"(umask 022 && exec git "$@")", "sh",
-                                    "--no-optional-locks", "-C", directory});
+    request.argv.append_range(GitWords{"sh", "-c", R"(umask 022 && exec git "$@")", "sh",
+                                       "--no-optional-locks", "-C", directory});
     if (!index.empty())
       for (const char* setting :
            {"core.sparseCheckout=false", "core.splitIndex=false", "core.autocrlf=false",
             "core.symlinks=true", "submodule.recurse=false"})
-        appendTo(request.argv, GitWords{"-c", setting});
-    appendTo(request.argv, words);
+        request.argv.append_range(GitWords{"-c", setting});
+    request.argv.append_range(words);
     CCTL_TRY(SubprocessResult result,
              runSubprocess(request, Deadline::in(kLongestExport), &cancel));
     if (result.exit_status == 0) return std::move(result.out);

@@ -46,7 +46,7 @@ void readEnvFile(const Node& item, const Reading& r) {
   Keys keys(entry, "env_file", r);
   const std::string path = r.document.pathOf(item, keys.text("path"));
   const bool is_raw = keys.text("format") == "raw";
-  const Result<std::string> text = r.machine.files.read(path).map(plainLines);
+  const Result<std::string> text = r.machine.files.read(path).transform(plainLines);
   if (!keys.flag("required", true) && !text && text.error().code == Code::kNotFound) return;
   const Result<void> added = text.and_then([&](const std::string& lines) -> Result<void> {
     if (!is_raw)

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 
-#include "base/append.h"
 #include "model/config/master_service.h"
 #include "model/config/unset_keys.h"
 #include "model/core/port_scope.h"

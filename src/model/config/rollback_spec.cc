@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <nlohmann/json.hpp>
 #include <set>
-#include "base/append.h"
 #include "model/render/member_uses.h"
 
 namespace cctl {
@@ -147,7 +146,7 @@ Result<Spec> withBackupOf(const Manifest& now, Spec then, const Json& keys) {
   if (!now.backup) return withManifest(then, merged);
   const Manifest& old = then.manifest;
   std::vector<TemplateText> words = now.backup->dump;
-  appendTo(words, now.backup->load);
+  words.append_range(now.backup->load);
   bool fits = old.container.has_value() == now.container.has_value();
   for (const std::string& name : membersNamedIn(words, "port"))
     fits &= old.findPort(name) != nullptr;

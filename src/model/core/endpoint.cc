@@ -90,9 +90,9 @@ Result<Endpoint> parseEndpoint(const Json& json) {
   if (!isAddress(endpoint.address))
     return fail(Code::kCorrupt, "endpoint: \"{}\" is no address", endpoint.address.substr(0, 80));
   CCTL_TRY(endpoint.ports, parsePorts(json));
-  CCTL_TRY(endpoint.instance, parseInstanceId(instance).map_error(corrupt));
-  CCTL_TRY(endpoint.host, parseHostName(host).map_error(corrupt));
-  CCTL_TRY(endpoint.version, parseVersion(version).map_error(corrupt));
+  CCTL_TRY(endpoint.instance, parseInstanceId(instance).transform_error(corrupt));
+  CCTL_TRY(endpoint.host, parseHostName(host).transform_error(corrupt));
+  CCTL_TRY(endpoint.version, parseVersion(version).transform_error(corrupt));
   const auto known = endpointStateFromName(state);
   if (!known) return fail(Code::kCorrupt, "endpoint: unknown state \"{}\"", state);
   endpoint.state = *known;

@@ -40,7 +40,7 @@ Result<std::string> parseMountPath(std::string_view text) {
 }
 
 Result<std::string> parseContainerName(std::string_view text) {
-  return parseHostName(text).map([](const HostName& name) { return name.str(); });
+  return parseHostName(text).transform([](const HostName& name) { return name.str(); });
 }
 
 class ContainerReader {

@@ -17,7 +17,7 @@ ErrorLimit readErrorLimit(const Node& node, Problems& problems) {
   if (node.isScalar() && node.text() == "off") return {.is_on = false};
   if (!node.isMap()) {
     const auto parse = [](std::string_view text) {
-      return parsePercentage(text).map_error([](const Error& error) {
+      return parsePercentage(text).transform_error([](const Error& error) {
         return Error{error.code, error.message + ", or off"};
       });
     };

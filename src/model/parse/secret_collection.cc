@@ -47,7 +47,7 @@ Result<SecretValues> parseSecretCollection(std::string_view text, SecretFormat f
   if (format == SecretFormat::kSopsDotenv) return parseSopsDotenv(lines);
   if (format == SecretFormat::kYaml) return parseYamlCollection(lines);
   if (format == SecretFormat::kJson || startsLikeJson(lines)) return parseJsonCollection(lines);
-  return parseDotenv(lines, environment).map_error([](Error error) {
+  return parseDotenv(lines, environment).transform_error([](Error error) {
     error.message += "; for YAML or the output of sops, set `secrets_from.format`";
     return error;
   });

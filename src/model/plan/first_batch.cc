@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <set>
 
-#include "base/append.h"
 #include "model/config/defaults.h"
 #include "model/config/master_service.h"
 #include "model/config/unset_keys.h"
@@ -23,7 +22,7 @@ bool hasDefaultWatch(const Manifest& manifest) {
 std::vector<InstanceId> batchOf(const Wave& wave) {
   const Plan part = planOf(wave.steps);
   std::vector<InstanceId> ids = itemsOf<PublishStep>(part);
-  appendTo(ids, instancesOf(itemsOf<SignalStep>(part)));
+  ids.append_range(instancesOf(itemsOf<SignalStep>(part)));
   for (const ObservedInstance& one : itemsOf<ReloadStep>(part))
     if (!one.difference.shim_only) ids.push_back(one.id);
   return ids;

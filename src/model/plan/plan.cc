@@ -6,7 +6,6 @@
 #include <set>
 #include <utility>
 
-#include "base/append.h"
 #include "model/config/unset_keys.h"
 #include "model/core/node_set.h"
 #include "model/plan/classify.h"
@@ -272,7 +271,7 @@ class Planner {
       created_.insert(placed.instance);
       if (main == nullptr) plan_.first_there.insert(placed.instance);
     }
-    appendTo(plan_.strays, strays);
+    plan_.strays.append_range(strays);
   }
 
   bool isAsWanted(const ObservedInstance* main) const {
@@ -429,7 +428,7 @@ class Planner {
   }
   static std::vector<OldGeneration> oldOfAll(const std::vector<Change>& changes) {
     std::vector<OldGeneration> all;
-    for (const Change& change : changes) appendTo(all, change.old);
+    for (const Change& change : changes) all.append_range(change.old);
     return all;
   }
 

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <nlohmann/json.hpp>
 
-#include "base/append.h"
 #include "model/place/placement.h"
 #include "model/render/member_uses.h"
 #include "model/render/repository.h"
@@ -42,7 +41,7 @@ std::vector<TemplateText> textsWithSecrets(const Inventory& inventory, const Man
   std::vector<TemplateText> texts = templateTexts(manifest, inventory.templates, deploy_hooks);
   for (const std::string& name : ingressSecretsOf(manifest))
     texts.push_back({fmt::format("{{{{secret.{}}}}}", name), manifest.where});
-  if (manifest.backup) appendTo(texts, repositoryTexts(manifest.backup->repository));
+  if (manifest.backup) texts.append_range(repositoryTexts(manifest.backup->repository));
   return texts;
 }
 

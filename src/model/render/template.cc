@@ -309,12 +309,6 @@ const TemplateValue* insideOf(const TemplateValue* value, const ValueStack& stac
 
 }  // namespace
 
-TemplateValue::TemplateValue(const TemplateValue&) = default;
-TemplateValue::TemplateValue(TemplateValue&&) noexcept = default;
-TemplateValue& TemplateValue::operator=(const TemplateValue&) = default;
-TemplateValue& TemplateValue::operator=(TemplateValue&&) noexcept = default;
-TemplateValue::~TemplateValue() = default;
-
 std::string renderTemplate(std::string_view text, const Location& where,
                            const TemplateContext& context, Problems& problems) {
   Problems syntax;

@@ -31,13 +31,6 @@ class TemplateValue {
   TemplateValue(List items) : value_(std::move(items)) {}
   TemplateValue(Object members) : value_(std::move(members)) {}
 
-  // Out of line: inlined, they draw false warnings from g++ 12 (-Wmaybe-uninitialized).
-  TemplateValue(const TemplateValue&);
-  TemplateValue(TemplateValue&&) noexcept;
-  TemplateValue& operator=(const TemplateValue&);
-  TemplateValue& operator=(TemplateValue&&) noexcept;
-  ~TemplateValue();
-
   const std::string* text() const { return std::get_if<std::string>(&value_); }
   const bool* truth() const { return std::get_if<bool>(&value_); }
   const Flag* flag() const { return std::get_if<Flag>(&value_); }

@@ -44,7 +44,7 @@ Result<Json> bindingOf(const ExternalAccount& external, const std::string& accou
                        const std::string& url) {
   const std::string head =
       base64Url(dumpJson({{"alg", "HS256"}, {"kid", external.key_id}, {"url", url}}));
-  CCTL_TRY(const std::string body, publicJwk(account_key).map(base64Url));
+  CCTL_TRY(const std::string body, publicJwk(account_key).transform(base64Url));
   CCTL_TRY(const std::string signature, signHs256(external.hmac_key, head + "." + body));
   return Json{{"protected", head}, {"payload", body}, {"signature", base64Url(signature)}};
 }
@@ -113,9 +113,9 @@ Result<http::Response> AcmeClient::post(const std::string& url, const std::strin
 // If only the answer to a first attempt was lost, the authority refuses the second.
 Result<Json> AcmeClient::advance(const std::string& url, std::string_view status,
                                  const std::string& action, const std::string& payload) {
-  Result<Json> posted = post(action, payload).map(bodyOf);
+  Result<Json> posted = post(action, payload).transform(bodyOf);
   if (posted || posted.error().code != Code::kFailed || retry_after_) return posted;
-  CCTL_TRY(Json resource, post(url).map(bodyOf));
+  CCTL_TRY(Json resource, post(url).transform(bodyOf));
   const std::string now = stringOf(resource, "status");
   if (now == status || now == "invalid") return posted;
   return resource;
@@ -138,7 +138,7 @@ Result<Json> AcmeClient::pollWhile(std::string_view status, const std::string& u
     const Millis wait = std::max(pause, retry_after_.value_or(WallTime()) - runtime_.wall());
     if (wait > patience.left()) return fail(Code::kTimeout, "the order is still {}", status);
     CCTL_CHECK(runtime_.sleep(wait, cancel_));
-    CCTL_TRY(resource, post(url).map(bodyOf));
+    CCTL_TRY(resource, post(url).transform(bodyOf));
   }
   return resource;
 }
@@ -147,7 +147,7 @@ Result<void> AcmeClient::logIn(const std::string& directory, const std::string& 
                                const std::string& email, const ExternalAccount& external) {
   key_ = account_key;
   const auto get_directory = [&] { return exchange({"GET", directory}); };
-  CCTL_TRY(const Json urls, retrying(get_directory).map(bodyOf));
+  CCTL_TRY(const Json urls, retrying(get_directory).transform(bodyOf));
   nonce_url_ = stringOf(urls, "newNonce");
   order_url_ = stringOf(urls, "newOrder");
   if (order_url_.empty()) return fail(Code::kFailed, "{} is not an ACME directory", directory);
@@ -173,7 +173,7 @@ Result<std::string> AcmeClient::placeOrder(const std::string& host) {
 }
 
 Result<void> AcmeClient::authorize(const std::string& url) {
-  CCTL_TRY(Json authorization, post(url).map(bodyOf));
+  CCTL_TRY(Json authorization, post(url).transform(bodyOf));
   if (stringOf(authorization, "status") == "pending") {
     const Json challenge = httpChallengeOf(authorization);
     if (challenge.is_null())
@@ -190,7 +190,7 @@ Result<void> AcmeClient::authorize(const std::string& url) {
 }
 
 Result<std::string> AcmeClient::completeOrder(const std::string& url, const std::string& csr) {
-  CCTL_TRY(Json order, post(url).map(bodyOf));
+  CCTL_TRY(Json order, post(url).transform(bodyOf));
   // An invalid order's reason is in its authorization.
   if (const std::string status = stringOf(order, "status");
       status == "pending" || status == "invalid")

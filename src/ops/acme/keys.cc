@@ -26,7 +26,7 @@ auto owned(T* pointer, Free release) {
 
 unsigned char* bytesOf(std::string& text) { return reinterpret_cast<unsigned char*>(text.data()); }
 
-tl::unexpected<Error> cryptoError(std::string_view what) {
+std::unexpected<Error> cryptoError(std::string_view what) {
   const char* reason = ERR_reason_error_string(ERR_peek_last_error());
   ERR_clear_error();
   return fail(Code::kBadInput, "{}{}", what, reason == nullptr ? "" : fmt::format(" ({})", reason));

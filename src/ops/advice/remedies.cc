@@ -4,7 +4,6 @@
 #include <cctype>
 #include <utility>
 
-#include "base/append.h"
 #include "model/config/master_service.h"
 #include "model/config/spec.h"
 #include "ops/core/lost_instances.h"
@@ -214,7 +213,7 @@ Remedies forOpenChange(const ServiceFacts& facts) {
     case OpenKind::kCanary:
       steps = {finishDeploy(facts, open)};
       if (open.kind == OpenKind::kCanary || !isPartlyRecorded(facts, open))
-        appendTo(steps, undoDeploy(facts));
+        steps.append_range(undoDeploy(facts));
       break;
   }
   return steps;
@@ -330,7 +329,7 @@ Remedies forFailure(const ServiceFacts& facts, std::optional<int> index) {
             remedyByApi(facts, Aim::kRepair, "Finish the stop", "stop", {}, index)};
   Remedies steps = {stepOf(Remedy::kReadLogs, target),
                     remedyByApi(facts, Aim::kRepair, "Restart", "restart", {}, index)};
-  appendTo(steps, forBadChange(facts));
+  steps.append_range(forBadChange(facts));
   return steps;
 }
 

@@ -2,7 +2,6 @@
 
 #include <tuple>
 
-#include "base/append.h"
 #include "model/core/host_paths.h"
 #include "model/core/image_layout.h"
 #include "release/image/host_needs.h"
@@ -108,7 +107,7 @@ HostCheck::HostCheck(const ReleaseInfo& release, const Manifest& manifest)
     versions.insert(elf.glibc_versions.begin(), elf.glibc_versions.end());
   for (const std::string& version : versions)
     for (const char* question : {"defines:", "lacks:"}) names_.push_back(question + version);
-  appendTo(names_, libraries_.factNames());
+  names_.append_range(libraries_.factNames());
   if (!user_.empty()) names_.push_back("user:" + user_);
   if (manifest.hasAutoAccount())
     requirements_.push_back(

@@ -45,7 +45,7 @@ Result<void> checkImageConfig(const Manifest& manifest, const ReleaseSource& rel
   if (!file) return {};
   CCTL_TRY(const ImageConfig image, readImageConfigFrom(*file));
   return checkImageUse(image, *manifest.container, !manifest.run.empty())
-      .map_error([&](const Error& error) { return error.context(manifest.service.str()); });
+      .transform_error([&](const Error& error) { return error.context(manifest.service.str()); });
 }
 
 std::string programNeedingSetuid(const Manifest& manifest, const ReleaseSource& release) {

@@ -18,7 +18,7 @@ Version versionOfBytes(const std::string& bytes) {
 }  // namespace
 
 Result<Version> versionOfProgram(const std::string& program) {
-  return readFile(program, kLargestProgram).map(versionOfBytes);
+  return readFile(program, kLargestProgram).transform(versionOfBytes);
 }
 
 Result<ProgramStore> storeProgram(const ServiceName& service, const std::string& program,

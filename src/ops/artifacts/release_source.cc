@@ -5,7 +5,6 @@
 #include <algorithm>
 #include <memory>
 
-#include "base/append.h"
 #include "base/digest.h"
 #include "base/file.h"
 #include "base/temp_dir.h"
@@ -136,7 +135,7 @@ Result<ReleaseSource> copyFromHosts(Operation& operation, const ServiceName& ser
       std::make_shared<std::pair<TempDir, release::ReleaseStore>>(std::move(directory), copy);
   return signedOff(policyForDeployed(inventory, service), Store(held, &held->second), info,
                    signatures, now)
-      .map(asReleaseOf(service));
+      .transform(asReleaseOf(service));
 }
 
 // Takes only the file list and the signatures. kNotFound if no host has an intact copy.
@@ -233,7 +232,7 @@ Result<ReleaseSource> loadRelease(const Inventory& inventory, const ServiceName&
   const auto store = std::make_shared<const release::ReleaseStore>(inventory.releases);
   CCTL_TRY(const ReleaseInfo info,
            loadExact(*store, storedName(inventory, service, version), version));
-  return signedOff(inventory, store, info, now).map(asReleaseOf(service));
+  return signedOff(inventory, store, info, now).transform(asReleaseOf(service));
 }
 
 Result<ReleaseSource> releaseOfProgram(const ServiceName& service, const std::string& program,
@@ -265,7 +264,7 @@ Result<ReleaseSource> bringRelease(Operation& operation, const ServiceName& serv
            readReleaseDigest(operation.registers, service, version));
   CCTL_TRY(auto stand_in, standInFor(operation, service, version, digest, info, altered));
   if (stand_in) return std::move(*stand_in);
-  auto local = info ? signedOff(inventory, store, *info, now).map(asReleaseOf(service))
+  auto local = info ? signedOff(inventory, store, *info, now).transform(asReleaseOf(service))
                     : Result<ReleaseSource>(fail(info.error()));
   if (local || local.error().code != (info ? Code::kRefused : Code::kNotFound)) return local;
   // A rollback can return to a manifest that had no release.
@@ -298,7 +297,7 @@ Result<ReleaseSource> bringRelease(Operation& operation, const ServiceName& serv
   CCTL_TRY(const Signatures signatures,
            gatherSignatures(operation, *store, *info, service, hosts, now, dry_run));
   return signedOff(policyForDeployed(inventory, service), store, *info, signatures, now)
-      .map(asReleaseOf(service));
+      .transform(asReleaseOf(service));
 }
 
 Result<ReleaseSource> findRelease(Operation& operation, const ServiceName& service,
@@ -354,7 +353,7 @@ Result<release::SignOffVerdict> fetchSignOff(Operation& operation, const Release
   HostSignatures all;
   for (const ServiceName& process : inventory.processesOf(info.service)) {
     CCTL_TRY(HostSignatures one, fetchSignatures(operation, process, info, hosts));
-    appendTo(all.found, one.found);
+    all.found.append_range(one.found);
     all.holders.merge(one.holders);
     all.with_other_content.merge(one.with_other_content);
     all.missed.merge(one.missed);

@@ -93,7 +93,7 @@ class Stager {
       return reply.has_release ? info_.service : ServiceName(reply.held_by);
     };
     const auto upload = [&](HostConnection& host) {
-      return stageFiles(host, Relay::kLikely).map([](const Staged& staged) {
+      return stageFiles(host, Relay::kLikely).transform([](const Staged& staged) {
         return staged.pushed;
       });
     };

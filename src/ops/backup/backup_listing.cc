@@ -1,6 +1,5 @@
 #include "ops/backup/backup_listing.h"
 
-#include "base/append.h"
 #include "model/render/repository.h"
 #include "ops/backup/backup_origin.h"
 #include "ops/backup/backups.h"
@@ -28,7 +27,7 @@ Result<BackupSnapshots> snapshotsOf(Operation& operation, const Desired& desired
   if (inventory.findHost(where.host) != nullptr) hosts.insert(hosts.begin(), where.host);
   for (const HostName& host : hosts)
     if (operation.fleet.await(host))
-      return listSnapshots(operation, setting, {id, host}).map([](const auto& list) {
+      return listSnapshots(operation, setting, {id, host}).transform([](const auto& list) {
         return list.snapshots;
       });
   return fail(Code::kUnreachable, "cannot read the backups of {}: no host of its `place` answers",
@@ -75,7 +74,7 @@ Result<std::vector<InstanceBackups>> listBackups(Operation& operation, const std
   });
   for (const auto& one : found) {
     CCTL_CHECK(one);
-    appendTo(all, *one);
+    all.append_range(*one);
   }
   return all;
 }

@@ -156,7 +156,7 @@ Result<ChangeRequest> prepareBeforeLock(GroupRun& run) {
     request.rollouts[one.service] = {placed.desired.at(one.service).version, one.version.str(),
                                      one.release->signers};
     hosts.insert(intent.hosts.begin(), intent.hosts.end());
-    appendTo(request.other_hosts, intent.other_hosts);
+    request.other_hosts.append_range(intent.other_hosts);
   }
   request.hosts.assign(hosts.begin(), hosts.end());
   return request;
@@ -467,7 +467,7 @@ Result<DataChange> lockGuestsOfPlans(GroupRun& run, const std::vector<Planned>& 
 Result<void> changeUnderLock(GroupRun& run, Change& change) {
   CCTL_TRY(const Seen seen, observeUnderLock(run, change));
   const auto completed = [&](const Error& error) { return withStorageFindings(run, seen, error); };
-  CCTL_TRY(std::vector<Planned> plans, decideUnderLock(run, seen).map_error(completed));
+  CCTL_TRY(std::vector<Planned> plans, decideUnderLock(run, seen).transform_error(completed));
   if (std::ranges::any_of(plans, [](const Planned& one) { return one.intent.is_recovery; }))
     change.giveUpOnHungHosts();
   CCTL_TRY(const DataChange data, lockGuestsOfPlans(run, plans));
@@ -479,7 +479,7 @@ Result<void> changeUnderLock(GroupRun& run, Change& change) {
     one.intent.is_undoable = run.edits.at(one.intent.service()).is_undoable;
   }
   for (size_t i = 0; i < plans.size(); ++i)
-    CCTL_CHECK(prepareHosts(run, change, services[i], plans[i]).map_error(completed));
+    CCTL_CHECK(prepareHosts(run, change, services[i], plans[i]).transform_error(completed));
   Operation& observer = change.observer();
   change.dropSnapshot();
   for (size_t i = 0; i < plans.size(); ++i) {

@@ -221,7 +221,7 @@ Proposal decide(const Wanted& wanted, const Seen& seen) {
                            .plan = plan,
                            .freed_ports = freed,
                            .has_work = hasWork(plan) || plan.names_version};
-    appendTo(proposal.objections, runChecks(input));
+    proposal.objections.append_range(runChecks(input));
     freed.merge(givenUpPorts(plan));
     if (plan.is_blocked && !proposal.blocked) proposal.blocked = blockedByCanary(plan);
   }

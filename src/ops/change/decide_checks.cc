@@ -313,7 +313,7 @@ void routeSecretsAreValid(Check& c) {
 std::vector<HttpRoute> routesAfterCommand(const Check& c) {
   std::vector<HttpRoute> routes;
   for (const WantedService& one : c.command.services)
-    if (one.hasSpec()) appendTo(routes, one.manifest().routes);
+    if (one.hasSpec()) routes.append_range(one.manifest().routes);
   for (const HttpRoute& route : c.cluster.ingress.routes)
     if (!c.command.scope.contains(ServiceName(route.service))) routes.push_back(route);
   return routes;

@@ -54,7 +54,7 @@ struct Check : CheckInput {
     const Result<std::string> accepted =
         acceptDataLoss({finding, std::string(advice), code}, wanted.options.without_data);
     if (accepted) warn("", *accepted);
-    require(accepted.map([](const std::string&) {}));
+    require(accepted.transform([](const std::string&) {}));
   }
   void require(const Result<void>& holds) {
     if (!holds) found.push_back({severity, "", holds.error()});

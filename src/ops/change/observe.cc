@@ -231,7 +231,7 @@ Result<void> observePreview(Operation& operation, const Wanted& all, const Wante
   if (wanted.goal != Goal::kRollOut) return {};
   const Planned& planned = seen.plan->planned;
   SeenPreview& preview = seen.preview.emplace();
-  preview.data_present = checkDataPresent(operation, planned).map([](const auto&) {});
+  preview.data_present = checkDataPresent(operation, planned).transform([](const auto&) {});
   preview.views_follow = tryViews(operation, all, planned);
   preview.enough_serve = requireMinServing(operation, planned, Patience::kAssumes);
   for (const ServiceName& needed : wanted.manifest().depends_on) {
@@ -274,7 +274,7 @@ Result<std::unique_ptr<CommandSnapshot>> connectFor(Operation& operation, const 
     if (one.from_checkout && operation.secrets.runs_sources)
       CCTL_CHECK(loadSecrets(operation, one));
     services.push_back(one.service);
-    if (!one.manifest().place.count) appendTo(hosts, eligibleHosts(inventory, one.manifest()));
+    if (!one.manifest().place.count) hosts.append_range(eligibleHosts(inventory, one.manifest()));
     addRegisters(registers, serviceRegisters(*one.inventory, one.service));
     registers.keys.insert({releaseKey(one.service, one.version), "lock/" + one.service.str()});
   }

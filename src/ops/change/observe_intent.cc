@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <nlohmann/json.hpp>
 
-#include "base/append.h"
 #include "model/config/unset_keys.h"
 #include "model/render/render.h"
 #include "model/render/secret_uses.h"
@@ -37,7 +36,7 @@ VariableSet withDeployedValues(VariableSet own, const VariableSet& deployed,
     if (!manifest.vars.contains(name) && facts.at("vars").contains(name))
       copyVariable(theirs, name, facts);
   own.facts = dumpJson(facts);
-  appendTo(own.hidden, deployed.hidden);
+  own.hidden.append_range(deployed.hidden);
   return own;
 }
 

@@ -1,7 +1,6 @@
 #include "ops/change/observe_placement.h"
 
 #include <algorithm>
-#include "base/append.h"
 #include "model/render/render.h"
 #include "ops/advice/remedies_fixed.h"
 #include "ops/artifacts/specs.h"
@@ -36,7 +35,7 @@ Result<Occupancy*> occupancyFor(Placer& p) {
   CCTL_TRY(const auto placed,
            RecentReads::get(p.operation.recent, &RecentReads::Entries::placements, [&] {
              return RecentReads::allDesired(p.operation.recent, p.operation.registers)
-                 .map([](const auto& all) { return placementsOf(*all); });
+                 .transform([](const auto& all) { return placementsOf(*all); });
            }));
   CCTL_TRY(const std::set<HostName> drained, readDrained(p.operation.registers));
   Placements placements = p.earlier;
@@ -125,7 +124,7 @@ Result<Placement> placeBeside(Placer& p, const Placement& before,
 Result<std::set<HostName>> findDownHosts(Placer& p, const Placement& before) {
   CCTL_TRY(const std::set<HostName> marked, readDownHosts(p.operation.registers));
   std::vector<HostName> hosts = eligibleHosts(*p.wanted.inventory, p.wanted.manifest());
-  appendTo(hosts, hostsOf(before));
+  hosts.append_range(hostsOf(before));
   const bool may_skip =
       p.wanted.options.skip_unreachable || p.wanted.manifest().upgrade.max_unreachable > 0;
   const std::vector<HostName> in_use = p.operation.fleet.inUse();

@@ -99,7 +99,7 @@ SpecEdit findSpecEdit(Operation& operation, const Intent& intent, const Desired&
   const RunSetting& setting = intent.setting;
   if (intent.isMove() || desired.spec_digest.empty()) return {.is_undoable = !desired.good.empty()};
   std::vector<HostName> hosts = intent.hosts;
-  appendTo(hosts, operation.inventory().registry_hosts);
+  hosts.append_range(operation.inventory().registry_hosts);
   const auto edited = fetchEditedSpecs(operation, intent, desired, hosts);
   if (!edited) return {};
   if (!*edited) return {.is_undoable = setting.version.str() != desired.version};

@@ -79,21 +79,21 @@ std::optional<Error> worseOf(const std::optional<Error>& first,
 DeployOutcome combineOutcomes(const DeployOutcomes& outcomes) {
   DeployOutcome all = outcomes.front();
   for (const DeployOutcome& one : std::span(outcomes).subspan(1)) {
-    appendTo(all.failures, one.failures);
+    all.failures.append_range(one.failures);
     addForeseen(one.dependants, all.dependants);
     all.downtime.insert(one.downtime.begin(), one.downtime.end());
     for (const HostName& host : one.skipped)
       if (std::ranges::count(all.skipped, host) == 0) all.skipped.push_back(host);
-    appendTo(all.planned.observed, one.planned.observed);
-    appendTo(all.plan.waves, one.plan.waves);
-    appendTo(all.plan.held, one.plan.held);
-    appendTo(all.evidence, one.evidence);
-    appendTo(all.ended_runs, one.ended_runs);
+    all.planned.observed.append_range(one.planned.observed);
+    all.plan.waves.append_range(one.plan.waves);
+    all.plan.held.append_range(one.plan.held);
+    all.evidence.append_range(one.evidence);
+    all.ended_runs.append_range(one.ended_runs);
     if (all.advice.empty()) all.advice = one.advice;
     if (all.shares.empty()) all.shares = one.shares;
     if (!all.post_deploy) all.post_deploy = one.post_deploy;
-    appendTo(all.backups, one.backups);
-    appendTo(all.down, one.down);
+    all.backups.append_range(one.backups);
+    all.down.append_range(one.down);
     for (const NextStep& step : one.next)
       if (std::ranges::count(all.next, step) == 0) all.next.push_back(step);
     all.instances += one.instances;

@@ -1,7 +1,6 @@
 // What the requests and the outcomes of all changing commands have in common.
 #pragma once
 
-#include "base/append.h"
 #include "ops/core/operation.h"
 #include "ops/plan/dependent_plan.h"
 #include "ops/serving/downtime.h"
@@ -35,7 +34,7 @@ struct ChangeOutcome {
 
   // Adds the outcome of a later step, for a command that consists of several.
   void add(const ChangeOutcome& later) {
-    appendTo(failures, later.failures);
+    failures.append_range(later.failures);
     addForeseen(later.dependants, dependants);
     downtime.insert(later.downtime.begin(), later.downtime.end());
     propagation.add(later.propagation);

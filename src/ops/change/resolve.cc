@@ -84,7 +84,7 @@ Result<bool> isNamedImplicitly(Operation& operation, const ApplyRequest& request
   if (operation.inventory().isGenerated(manifest.service)) return desired.version.empty();
   if (manifest.has_release || request.versions.empty() || request.service) return false;
   if (desired.version.empty())
-    return isRetired(operation.registers, manifest.service).map(std::logical_not());
+    return isRetired(operation.registers, manifest.service).transform(std::logical_not());
   CCTL_TRY(const HookRecord hooks, readHookRecord(operation.registers, manifest.service));
   return hooks.post_due == kSystemVersion && openKindOf(desired) != OpenKind::kCanary &&
          !desired.isRetired();
@@ -234,8 +234,8 @@ static Result<CheckoutUse> chooseCheckoutUse(Operation& operation, const ApplyRe
   if (request.service) return CheckoutUse::kIfCurrent;
   if (request.versions.empty())
     return checkNotOutdated(operation, [](const std::string& name) { return name == kClusterFile; })
-        .map([] { return CheckoutUse::kRestore; })
-        .map_error([](Error error) {
+        .transform([] { return CheckoutUse::kRestore; })
+        .transform_error([](Error error) {
           error.message += "; to go back on purpose, add --set with a service and its version";
           return error;
         });

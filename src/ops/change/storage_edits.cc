@@ -107,7 +107,8 @@ std::string findMissedFiles(Operation& operation, FileSurvey& survey, const Want
     return "";
   Placement others;
   for (const ServiceName& name : inventory.processesOf(inventory.applicationOf(wanted.service)))
-    appendTo(others, placementOf(name, readDesired(operation.registers, name).value_or(Desired())));
+    others.append_range(
+        placementOf(name, readDesired(operation.registers, name).value_or(Desired())));
   return survey.nameFiles(others, lastingPathsOf(wanted.manifest()));
 }
 

@@ -5,7 +5,6 @@
 #include <set>
 #include <sstream>
 
-#include "base/append.h"
 #include "base/file.h"
 #include "base/subprocess.h"
 
@@ -22,7 +21,7 @@ struct Git {
   Result<std::string> run(const std::vector<std::string>& arguments) const {
     SubprocessRequest request;
     request.argv = {"git", "--no-optional-locks", "--literal-pathspecs", "-C", directory.string()};
-    appendTo(request.argv, arguments);
+    request.argv.append_range(arguments);
     CCTL_TRY(SubprocessResult result, runSubprocess(request, Deadline::in(kGitTimeout), cancel));
     if (result.exit_status == 0) return std::move(result.out);
     return fail(Code::kFailed, "git {}: {}", arguments.front(),
@@ -38,7 +37,7 @@ struct Git {
 
   Result<bool> hasChanges(std::vector<std::string> options) const {
     options.insert(options.begin(), {"status", "--porcelain"});
-    return run(options).map([](const std::string& lines) { return !lines.empty(); });
+    return run(options).transform([](const std::string& lines) { return !lines.empty(); });
   }
 
   // The checked-out commit. Outside a repository, it fails without running git.
@@ -46,7 +45,7 @@ struct Git {
     for (std::filesystem::path at = directory; at.empty() || !cctl::exists((at / ".git").string());
          at = at.parent_path())
       if (at == at.parent_path()) return fail(Code::kNotFound, "it is not in a git repository");
-    return run({"log", "-1", "--no-show-signature", kGitCommitFormat}).map(parseGitCommit);
+    return run({"log", "-1", "--no-show-signature", kGitCommitFormat}).transform(parseGitCommit);
   }
 };
 

@@ -45,7 +45,7 @@ std::vector<CommittedVersion> committedVersionsOf(Operation& operation, const Di
   for (const GitCommit& commit : state.logs.at(name)) {
     if (!state.past.contains(commit.id))
       state.past[commit.id] = loadPastInventory(inventory, commit.id, operation.cancel)
-                                  .map(filesOfCheckout)
+                                  .transform(filesOfCheckout)
                                   .value_or(CheckoutFiles());
     if (const CheckoutFiles& files = state.past.at(commit.id); !files.empty())
       versions.push_back(

@@ -93,7 +93,7 @@ void addApplied(DeployOutcomes group, ApplyOutcome& all) {
         *std::ranges::find(all.proposal.services, one.service, &ServicePlan::service);
     all.any_applied |= !error && (plan.isGone() || plan.edited || plan.secrets_behind ||
                                   !plan.hooks.empty() || !one.plan.empty());
-    appendTo(one.failures, one.laterFailures());
+    one.failures.append_range(one.laterFailures());
     all.services.push_back({plan.service, plan.version, plan.isGone(), std::move(one)});
   }
 }

@@ -2,7 +2,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/append.h"
 #include "model/config/master_service.h"
 #include "ops/change/finish.h"
 #include "ops/commands/migrate.h"
@@ -127,7 +126,7 @@ Result<void> noteMoves(Operation& operation, const DrainRequest& request,
   std::vector<InstanceId> moving;
   for (const ServiceMoves& one : outcome.services)
     if (!operation.inventory().services.at(one.service).stateful)
-      appendTo(moving, instancesOf(one.moves));
+      moving.append_range(instancesOf(one.moves));
   if (moving.empty() || request.dry_run) return {};
   CCTL_CHECK(updateHostMark(operation.registers, request.host,
                             [&](HostMark& mark) { mark.addMoved(moving); }));

@@ -194,7 +194,7 @@ Result<DeployOutcome> deployMasters(Operation& operation, const MastersRequest& 
   CCTL_CHECK(setRelease(release, masters));
   Wanted wanted{.settings = CheckoutUse::kRestore};
   wanted.add(std::move(masters));
-  return rollOut(operation, wanted).map(combineOutcomes);
+  return rollOut(operation, wanted).transform(combineOutcomes);
 }
 
 Result<std::string> awaitLeader(Operation& operation) {

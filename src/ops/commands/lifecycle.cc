@@ -68,8 +68,8 @@ Result<Intents> selectInstances(Operation& operation, const LifecycleRequest& re
   bool has_homeless = false;
   outcome.selected.clear();
   outcome.held.clear();
-  appendTo(order, request.action == Action::kStop ? stopOrder(inventory.services, services)
-                                                  : startOrder(inventory.services, services));
+  order.append_range(request.action == Action::kStop ? stopOrder(inventory.services, services)
+                                                     : startOrder(inventory.services, services));
   for (const ServiceName& service : order) {
     CCTL_TRY(const Desired desired, readDesired(batch, service));
     const Selection chosen = selectPlaced(request.selector(), inventory, service, desired);
@@ -83,8 +83,8 @@ Result<Intents> selectInstances(Operation& operation, const LifecycleRequest& re
                           ? fmt::format("'clusterctl migrate {}' starts it elsewhere", id)
                           : fmt::format("'clusterctl apply {}' gives it up or starts it elsewhere",
                                         service)));
-    appendTo(outcome.selected, chosen.placed);
-    appendTo(outcome.held, chosen.held);
+    outcome.selected.append_range(chosen.placed);
+    outcome.held.append_range(chosen.held);
     Intent& intent = intents.emplace_back(
         Intent{request.action, plainSetting(operation, service), chosen.placed});
     intent.signal = request.signal;
@@ -203,8 +203,8 @@ Result<void> restartAll(Operation& operation, const LifecycleRequest& request, C
   };
   CCTL_CHECK(runTasks(operation, std::move(list), restart));
   for (const LifecycleOutcome& part : parts) {
-    appendTo(outcome.done, part.done);
-    appendTo(outcome.failures, part.failures);
+    outcome.done.append_range(part.done);
+    outcome.failures.append_range(part.failures);
     if (outcome.error && part.error && part.error->code != Code::kCancelled)
       operation.warnOnce("", part.error->message);
     if (!outcome.error) outcome.error = part.error;

@@ -112,7 +112,7 @@ Result<PruneOutcome> pruneService(Operation& operation, const PruneRequest& requ
   // Under the lock, nobody begins to need what is about to go.
   const auto work = [&](Change& change) {
     const protocol::Caller caller = operation.caller(change.lease(request.service).token());
-    return pruneAll(operation, request, prunes_store, caller, outcome).map([] {
+    return pruneAll(operation, request, prunes_store, caller, outcome).transform([] {
       return ChangeEnd();
     });
   };

@@ -583,7 +583,7 @@ Result<RollbackOutcome> rollback(Operation& operation, const DeployRequest& requ
   connectForChange(operation, operation.inventory().processesOf(request.service), Need::kPlaced);
   if (!request.interrupts)
     return rollBackChange(operation, request, version, change, std::nullopt)
-        .map_error(
+        .transform_error(
             [&](const Error& error) { return withAdviceToInterrupt(operation, request, error); });
   CCTL_TRY(const RunningRollout running, findRunningRollout(operation, request));
   warnOfRunningHook(operation, running);

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 
-#include "base/append.h"
 #include "model/config/master_service.h"
 #include "model/place/rules.h"
 #include "ops/advice/remedies.h"
@@ -204,7 +203,7 @@ Result<void> removeSurplus(Operation& operation, Lease& lease, const Resizing& r
   Progress progress;
   executeUndo({operation, lease, intent.setting},
               planOf({ForgetStep{currentGenerations(intent.reachable())}}), progress);
-  appendTo(outcome.failures, progress.results.late_failures);
+  outcome.failures.append_range(progress.results.late_failures);
   return {};
 }
 
@@ -265,7 +264,7 @@ void growElsewhere(Operation& operation, const ScaleRequest& request, ScaleOutco
       break;
     }
     all.add(*more);
-    appendTo(all.added, more->added);
+    all.added.append_range(more->added);
     all.error = more->error;
   }
   if (!may_go_on()) return;

@@ -86,8 +86,8 @@ Result<void> checkOnlyInstancesFailed(const PlanOutcome& done) {
 }
 
 void addResults(const PlanOutcome& done, LifecycleOutcome& outcome) {
-  appendTo(outcome.failures, done.failures);
-  appendTo(outcome.done, done.results.signalled);
+  outcome.failures.append_range(done.failures);
+  outcome.done.append_range(done.results.signalled);
   for (const auto& [id, running] : done.results.started)
     if (!done.failedAt({id, running.host})) outcome.done.push_back(id);
 }
@@ -187,7 +187,7 @@ Result<void> finishAction(Operation& operation, Change& change, const Planned& p
     for (const InstanceFailure& failure : std::exchange(done.failures, {})) {
       CCTL_TRY(const auto rest,
                startOnOtherPorts(operation, lease, planned, failure, done.results));
-      appendTo(done.failures, rest);
+      done.failures.append_range(rest);
     }
     // An interrupt ends the reconfiguring of dependent services without an error.
     if (operation.isCancelled()) return fail(Code::kCancelled, "interrupted");

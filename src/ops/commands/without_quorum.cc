@@ -52,7 +52,7 @@ Result<void> actOnEach(Operation& operation, Action action, LifecycleOutcome& ou
     if (progress.error)
       return fail(progress.error->code, "{}: {} may still {} {}", progress.error->message, host,
                   actionName(action), id);
-    appendTo(outcome.failures, progress.results.failures);
+    outcome.failures.append_range(progress.results.failures);
     if (progress.results.failures.empty()) {
       outcome.done.push_back(id);
       operation.events.step(

@@ -56,9 +56,11 @@ std::map<HostName, Result<HostReport>> probeAll(Operation& operation,
   std::vector<HostName> others;
   for (const HostConnection* host : hosts) {
     if (is_covered && known->reports.contains(host->name))
-      reports.emplace(host->name, known->reports.at(host->name).map([&](const HostReport& all) {
-        return HostReport{all.status, ofService(all.instances, ServiceName(service)), all.address};
-      }));
+      reports.emplace(
+          host->name, known->reports.at(host->name).transform([&](const HostReport& all) {
+            return HostReport{all.status, ofService(all.instances, ServiceName(service)),
+                              all.address};
+          }));
     else
       others.push_back(host->name);
   }

@@ -19,11 +19,11 @@ Result<std::shared_ptr<const std::map<ServiceName, Desired>>> RecentReads::allDe
     RecentReads* recent, registry::Registers& registers) {
   using All = std::map<ServiceName, Desired>;
   const auto shared = [](All all) { return std::make_shared<const All>(std::move(all)); };
-  if (recent == nullptr) return readAllDesired(registers).map(shared);
+  if (recent == nullptr) return readAllDesired(registers).transform(shared);
   std::unique_lock lock(recent->mutex_);
   const std::shared_ptr<const All> known = recent->decoded_ ? recent->decoded_ : shared({});
   lock.unlock();
-  CCTL_TRY(std::shared_ptr<const All> all, rereadAllDesired(registers, *known).map(shared));
+  CCTL_TRY(std::shared_ptr<const All> all, rereadAllDesired(registers, *known).transform(shared));
   lock.lock();
   recent->decoded_ = all;
   return all;

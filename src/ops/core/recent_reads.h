@@ -38,7 +38,7 @@ class RecentReads {
   static Result<std::shared_ptr<const Value>> get(RecentReads* recent, Entry<Value> Entries::*entry,
                                                   const Read& read) {
     const auto shared = [](Value value) { return std::make_shared<const Value>(std::move(value)); };
-    if (recent == nullptr) return read().map(shared);
+    if (recent == nullptr) return read().transform(shared);
     std::unique_lock lock(recent->mutex_);
     const std::shared_ptr<Entries> entries = recent->entries_;
     if (const Entry<Value>& known = (*entries).*entry;
@@ -46,7 +46,7 @@ class RecentReads {
       return known.value;
     lock.unlock();
     const SteadyTime begun = recent->clock_.steady();
-    CCTL_TRY(std::shared_ptr<const Value> value, read().map(shared));
+    CCTL_TRY(std::shared_ptr<const Value> value, read().transform(shared));
     lock.lock();
     (*entries).*entry = {value, begun};
     return value;

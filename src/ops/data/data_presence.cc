@@ -287,7 +287,7 @@ Result<Placement> checkDataPresent(Operation& operation, const Planned& planned)
   const std::set<Placed> used = directoriesUsedBy(planned);
   if (used.empty() || intent.manifest().isGuest() ||
       !(stateful || keepsVolumes(intent) || intent.without_data))
-    return refusals.result().map([] { return Placement(); });
+    return refusals.result().transform([] { return Placement(); });
   CCTL_TRY(const DataOwners owners, readDataOwners(operation.registers, intent.service()));
   for (const Placed& where : used) {
     const auto handover = intent.handovers.find(where.instance);

@@ -5,7 +5,6 @@
 #include <algorithm>
 #include <set>
 
-#include "base/append.h"
 #include "base/split.h"
 #include "model/parse/schema.h"
 
@@ -51,7 +50,7 @@ std::vector<Finding> findPortOverlaps(const HostName& host, const PortRange& poo
   std::vector<std::string> reserved;
   if (!reply.local_ports_reserved.empty()) reserved.push_back(reply.local_ports_reserved);
   if (is_pool_at_risk) reserved.push_back(fmt::format("{}-{}", pool.first, pool.last));
-  appendTo(reserved, fixed);
+  reserved.append_range(fixed);
 
   std::vector<Finding> findings;
   const auto add = [&](Trouble trouble, std::vector<std::string> names) {

@@ -136,7 +136,7 @@ Result<void> describeInstance(Operation& operation, const Placed& where, int old
   const OutputMask mask(secrets);
   const auto status =
       itemsFrom<protocol::HostStatus>(**host, protocol::StatusRequest{id.service.str()});
-  CCTL_CHECK(put(own + "/status.json", status.map([&](const auto& all) {
+  CCTL_CHECK(put(own + "/status.json", status.transform([&](const auto& all) {
     return dumpJsonPretty(itemsAbout(id, all)) + "\n";
   }),
                  mask));
@@ -144,13 +144,13 @@ Result<void> describeInstance(Operation& operation, const Placed& where, int old
   logs.instance = operation.ref(id);
   logs.lines = kOutputLines;
   CCTL_CHECK(put(own + "/output.log",
-                 itemsFrom<protocol::Empty>(**host, logs).map([](const auto& all) {
+                 itemsFrom<protocol::Empty>(**host, logs).transform([](const auto& all) {
                    return fmt::format("{}", fmt::join(all, ""));
                  }),
                  mask));
   const auto events =
       itemsFrom<protocol::Empty>(**host, protocol::EventsRequest{0, begun + (*host)->ahead, false});
-  CCTL_CHECK(put(own + "/events.jsonl", events.map([&](const auto& all) {
+  CCTL_CHECK(put(own + "/events.jsonl", events.transform([&](const auto& all) {
     std::string text;
     for (const Json& event : itemsAbout(id, all)) text += dumpJson(event) + "\n";
     return text;

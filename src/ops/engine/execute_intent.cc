@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <deque>
 
-#include "base/append.h"
 #include "model/core/node_set.h"
 #include "model/core/primary.h"
 #include "ops/advice/remedies.h"
@@ -304,7 +303,8 @@ Progress progressBefore(std::span<const Planned> parts, size_t index) {
   const auto& [intent, snapshot, plan] = parts[index];
   Progress start;
   start.results.late_failures = failuresOnUnfitHosts(parts[index]);
-  for (const Planned& later : parts.subspan(index)) appendTo(start.to_start, renewedBy(later.plan));
+  for (const Planned& later : parts.subspan(index))
+    start.to_start.append_range(renewedBy(later.plan));
   for (const Placed& one : renewedBy(plan)) start.renewed.insert(one.instance);
   for (const ObservedInstance& one : plan.kept_running)
     if (!start.renewed.contains(one.id)) start.proven_hosts.insert(one.host);

@@ -27,7 +27,7 @@ using BeforeUndo = std::function<void(size_t, const Progress&, const Error&)>;
 [[nodiscard]] inline Result<PlanOutcome> executeAndCommit(Operation& operation,
                                                           const Change& change,
                                                           const Planned& planned) {
-  return executeAndCommit(operation, change, {&planned, 1}).map([](auto all) {
+  return executeAndCommit(operation, change, {&planned, 1}).transform([](auto all) {
     return all.front();
   });
 }

@@ -4,7 +4,6 @@
 #include <span>
 #include <utility>
 
-#include "base/append.h"
 #include "model/core/node_set.h"
 #include "ops/core/probe.h"
 #include "ops/engine/steps.h"
@@ -217,10 +216,10 @@ Result<void> containSetbacks(const Execution& run, Progress& progress, bool is_e
     failures = std::move(lapses.blamed);
     late = std::move(lapses.unexplained);
   }
-  if (!progress.results.removed.empty()) appendTo(late, std::exchange(failures, {}));
+  if (!progress.results.removed.empty()) late.append_range(std::exchange(failures, {}));
   for (InstanceFailure& one : late) one.is_renewed = true;
-  appendTo(progress.results.late_failures, late);
-  appendTo(progress.results.failures, failures);
+  progress.results.late_failures.append_range(late);
+  progress.results.failures.append_range(failures);
   return failures.empty() ? Result<void>() : containFailures(run, failures, progress);
 }
 
@@ -279,7 +278,7 @@ Result<void> passLostHosts(const Execution& run, const Wave& wave, Progress& pro
       failures.push_back(failureOf(id, host, report.error()));
   if (failures.empty()) return {};
   beginWave(progress, {});
-  appendTo(progress.results.failures, failures);
+  progress.results.failures.append_range(failures);
   return containFailures(run, failures, progress);
 }
 
@@ -319,7 +318,7 @@ Result<void> observeKept(const Execution& run, const Plan& plan, Progress& progr
 // An undo would stop further members, so the earlier waves stay if this fails.
 Result<void> awaitMembers(const Execution& run, Plan& plan, size_t next, Progress& progress) {
   beginWave(progress, {});
-  Result<void> turn = awaitTurn(run, plan.waves, next).map([&](std::set<InstanceId> ready) {
+  Result<void> turn = awaitTurn(run, plan.waves, next).transform([&](std::set<InstanceId> ready) {
     progress.standbys = std::move(ready);
   });
   if (turn || turn.error().code == Code::kCancelled) return turn;
@@ -453,7 +452,7 @@ bool watchCommitted(const Execution& run, const Timer& watch, Progress& progress
     StepResult seen = watchBatch(run, ids, watch, progress);
     if (run.operation.isCancelled() || !run.lease->held()) return false;
     for (InstanceFailure& one : seen.results.failures) one.is_renewed = true;
-    appendTo(results.late_failures, seen.results.failures);
+    results.late_failures.append_range(seen.results.failures);
     if (!seen.results.failures.empty()) continue;
     if (watch.passed()) return true;
     for (const InstanceFailure& one : perform(run, ObserveStep{ids}, progress).results.failures)

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 
-#include "base/append.h"
 #include "model/render/secret_uses.h"
 #include "ops/artifacts/release_source.h"
 #include "ops/artifacts/stage.h"
@@ -136,7 +135,7 @@ std::vector<Result<void>> stageEach(const Effects& effects, const Snapshot& snap
   for (const Drift& one : differences) hosts.push_back(one.host);
   const auto deployed =
       deployedSetting(effects.operation(), snapshot.service, deployedTarget(snapshot.desired));
-  std::vector<Result<void>> results(hosts.size(), deployed.map([](const RunSetting&) {}));
+  std::vector<Result<void>> results(hosts.size(), deployed.transform([](const RunSetting&) {}));
   if (!deployed) return results;
   results = stageOn(effects.operation(), *deployed, hosts);
   const auto errors = copyValues(effects, snapshot.desired, *deployed, hosts);
@@ -197,7 +196,7 @@ Result<PlanOutcome> startRenewed(Operation& operation, Lease& lease, const Desir
       outcome.error =
           Error{Code::kPartial, "the registry was not updated: " + recorded.error().message};
     all.results.started.merge(outcome.results.started);
-    appendTo(all.failures, outcome.failures);
+    all.failures.append_range(outcome.failures);
     if ((all.error = outcome.error)) break;
   }
   return all;

@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include <nlohmann/json.hpp>
-#include "base/append.h"
 #include "base/digest.h"
 #include "ops/core/observe.h"
 #include "ops/core/probe.h"
@@ -88,7 +87,7 @@ Result<Renderings> observeRenderings(const Observed& of, const Reaction& reactio
       [&](const Placed& one) { return findStaleOf(of, reaction, one, endpoints); });
   for (size_t i = 0; i < stale.size(); ++i)
     if (stale[i])
-      appendTo(found.stale, *stale[i]);
+      found.stale.append_range(*stale[i]);
     else
       found.unknown.emplace(placement[i], stale[i].error());
   return found;

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 
-#include "base/append.h"
 #include "base/digest.h"
 #include "ops/advice/remedies.h"
 #include "ops/core/new_record.h"
@@ -124,7 +123,7 @@ Result<void> runRepairPlan(Operation& operation, Lease& lease, const RunSetting&
   const Progress progress = execute(run, round.plan);
   if (progress.error && progress.error->code != Code::kFailed) return fail(*progress.error);
   const std::vector<InstanceFailure> failures = outcomeOf(progress, run.policy).failures;
-  appendTo(result.failures, failures);
+  result.failures.append_range(failures);
   for (const Drift& one : round.differences) {
     const auto failure = std::ranges::find_if(failures, [&](const auto& failed) {
       return failed.id == one.id && failed.host == one.host;

@@ -5,7 +5,6 @@
 #include <string>
 #include <vector>
 
-#include "base/append.h"
 #include "model/core/node_set.h"
 #include "ops/advice/remedies.h"
 #include "ops/engine/executor.h"
@@ -103,7 +102,7 @@ void watchRecovery(const std::deque<Execution>& runs, std::span<const Planned> p
     const bool has_lasted = watchCommitted(runs[i], watch, progress[i]);
     const std::vector<InstanceFailure> found(late.begin() + earlier, late.end());
     PlanOutcome& outcome = outcomes[i];
-    appendTo(outcome.failures, found);
+    outcome.failures.append_range(found);
     outcome.lost = progress[i].lostHosts();
     outcome.error = judgeCrashes(runs[i], parts[i], progress[i], found);
     if (!outcome.error && !has_lasted) outcome.error = whyWatchHasEnded(runs[i]);

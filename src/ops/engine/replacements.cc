@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <mutex>
 
-#include "base/append.h"
 #include "model/place/relocation.h"
 #include "ops/core/probe.h"
 #include "ops/effects/name_push.h"
@@ -83,8 +82,8 @@ class Committer {
       lock.lock();
       const Results& results = batch.results;
       if (batch.error) error = batch.error;
-      if (!batch.error) appendTo(outcome_.moved, results.handed_over);
-      appendTo(outcome_.failures, results.failures);
+      if (!batch.error) outcome_.moved.append_range(results.handed_over);
+      outcome_.failures.append_range(results.failures);
     }
     is_busy_ = false;
   }

@@ -1,7 +1,6 @@
 // The steps that move clients: they publish, withdraw and drain.
 #include <algorithm>
 
-#include "base/append.h"
 #include "model/core/primary.h"
 #include "ops/core/contacts.h"
 #include "ops/core/probe.h"
@@ -124,7 +123,7 @@ Result<void> commitMoves(const Execution& run, const CommitMoveStep& step, const
                          StepResult& result) {
   result.results.handed_over = step.items;
   result.committed = instancesOf(step.items);
-  appendTo(result.committed, step.informed);
+  result.committed.append_range(step.informed);
   CCTL_CHECK(recordEdit(run.operation, run.service(), recordMoves(step.items)));
   for (const Move& move : step.items)
     if (step.source_is_stopped) CCTL_CHECK(endHandover(run, move, progress));

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/append.h"
 #include "ops/engine/dependants.h"
 #include "ops/engine/steps.h"
 #include "ops/ports/reachability.h"
@@ -96,7 +95,7 @@ void EarlyPublisher::publish(std::map<InstanceId, Running> ready) {
   }
   PublishStep step;
   for (const auto& [id, running] : ready) step.items.push_back(id);
-  appendTo(result_.published, step.items);
+  result_.published.append_range(step.items);
   Progress started;
   started.results.started = std::move(ready);
   Execution publishing(operation_, *run_.lease, run_.setting);
@@ -107,7 +106,7 @@ void EarlyPublisher::publish(std::map<InstanceId, Running> ready) {
 void EarlyPublisher::finish(StepResult& result) {
   for_dependents_.deaf.merge(operation_.deaf);
   run_.operation.takeFindings(for_dependents_);
-  appendTo(result.results.failures, result_.results.failures);
+  result.results.failures.append_range(result_.results.failures);
   result.published = result_.published;
   result.error = result_.error ? result_.error : error_of_dependents_;
   if (!result.error && operation_.isCancelled()) result.error = {Code::kCancelled, "interrupted"};

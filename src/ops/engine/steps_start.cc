@@ -2,7 +2,6 @@
 #include <algorithm>
 #include <csignal>
 
-#include "base/append.h"
 #include "ops/core/observe.h"
 #include "ops/data/data_presence.h"
 #include "ops/engine/steps.h"
@@ -262,7 +261,7 @@ StepResult perform(const Execution& run, const StartStep& step, const Progress& 
   if (publisher)
     publisher->finish(result);
   else if (!result.error && !run.operation.isCancelled())
-    appendTo(result.results.failures, findUnreachable(run, progress, ready));
+    result.results.failures.append_range(findUnreachable(run, progress, ready));
   return result;
 }
 

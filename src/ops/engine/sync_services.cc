@@ -2,7 +2,6 @@
 
 #include <algorithm>
 
-#include "base/append.h"
 #include "ops/advice/remedies.h"
 #include "ops/core/contacts.h"
 #include "ops/core/observe.h"
@@ -103,7 +102,7 @@ bool reconcileDetail(Operation& operation, const ServiceName& service, const Rep
   if (!done && !policy.details.renderings)
     operation.events.warning(service.str(), "was not brought up to date: " + done.error().message);
   if (!done) return true;
-  appendTo(synced.reconciled, repairLines(done->repaired));
+  synced.reconciled.append_range(repairLines(done->repaired));
   for (const Drift& one : done->repaired)
     if (one.kind == Wrong::kStaleRendering && std::ranges::count(synced.dependants, one.id) == 0)
       synced.dependants.push_back(one.id);

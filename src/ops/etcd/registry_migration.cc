@@ -257,7 +257,7 @@ Result<RegistryMigrated> migrateToEtcd(const RegistryMigration& migration) {
     CCTL_TRY(config, etcd.swapConfig({ConfigState::kImporting, config.incarnation, source->cluster,
                                       "", config.mod_revision}));
   }
-  return moveToEtcd(migration, builtin, etcd, config).map_error([](const Error& error) {
+  return moveToEtcd(migration, builtin, etcd, config).transform_error([](const Error& error) {
     return migrationIncomplete(error, "etcd");
   });
 }
@@ -285,7 +285,7 @@ Result<RegistryMigrated> migrateToBuiltin(const RegistryMigration& migration) {
   CCTL_TRY(survey, surveyHosts(migration, config));
   if (survey.is_complete) return RegistryMigrated{false, survey.target->epoch.incarnation};
   CCTL_TRY(config, sealEtcd(migration, etcd, config, survey));
-  return moveToBuiltin(migration, config, survey).map_error([](const Error& error) {
+  return moveToBuiltin(migration, config, survey).transform_error([](const Error& error) {
     return migrationIncomplete(error, "builtin");
   });
 }

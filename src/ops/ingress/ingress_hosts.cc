@@ -55,7 +55,7 @@ Result<IngressStatus> awaitProxy(Operation& operation, const std::string& keeper
 Result<void> copySecret(Operation& operation, const IngressRecord& record,
                         const std::string& digest, const std::string& keeper) {
   const Result<std::string> pem = fetchIngressSecret(operation, record, digest);
-  if (pem) return putPem(operation, keeper, *pem).map([](protocol::Empty) {});
+  if (pem) return putPem(operation, keeper, *pem).transform([](protocol::Empty) {});
   if (pem.error().code == Code::kNotFound)
     CCTL_CHECK(editIngressRecord(operation.registers, [&](IngressRecord& stored) {
       if (stored.keepers == record.keepers) dropSecret(stored, digest);

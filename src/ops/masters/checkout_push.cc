@@ -135,7 +135,7 @@ Result<void> pushInventory(Operation& live, const MasterRecord& record, const Se
 Result<void> sendOnce(Operation& operation, Operation& observer, const Sent& sent) {
   CCTL_TRY(const MasterRecord record, readMasterRecord(observer.registers));
   if (!record.keys.empty())
-    return pushInventory(operation, record, sent).map_error([](const Error& error) {
+    return pushInventory(operation, record, sent).transform_error([](const Error& error) {
       return error.context(
           "the masters keep their previous inventory until 'clusterctl sync' succeeds");
     });

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <cstdint>
 
-#include "base/append.h"
 #include "base/text.h"
 #include "model/core/node_set.h"
 
@@ -270,7 +269,7 @@ size_t undoFrom(const Progress& progress, const FailurePolicy& policy) {
 PlanOutcome outcomeOf(const Progress& progress, const FailurePolicy& policy) {
   const Results& results = progress.results;
   PlanOutcome outcome{progress.spent, results.failures, progress.lostHosts(), results};
-  appendTo(outcome.failures, results.late_failures);
+  outcome.failures.append_range(results.late_failures);
   if (!progress.error) {
     outcome.went_through = !progress.spent;
     if (results.undo_errors.empty() || (policy.isRecovery() && outcome.went_through))

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 
-#include "base/append.h"
 #include "model/core/node_set.h"
 #include "ops/advice/remedies.h"
 #include "ops/serving/serving.h"
@@ -68,7 +67,7 @@ Remedies adviseOnFailures(const Planned& planned, const Snapshot& now,
   if (planned.intent.isMove() || by_host.empty()) return steps;
   if (is_recorded || by_host.size() == 1)
     for (const auto& [host, failed] : by_host)
-      appendTo(steps, adviseOnHost(planned, now, failed, is_recorded));
+      steps.append_range(adviseOnHost(planned, now, failed, is_recorded));
   steps.resize(std::min(steps.size(), kMostRemedies));
   if (is_recorded && isPartlyRolledBack(now.desired)) {
     NextStep finish = finishRollbackRemedy(factsOf(now, planned.intent.setting.inventory));
@@ -82,8 +81,8 @@ Remedies adviseOnFailures(const Planned& planned, const Snapshot& now,
   const bool blames_target = by_host.size() > 1 || findServing(now).empty() ||
                              hostsOf(planned.intent.instances).size() == 1;
   if (!is_recorded && planned.intent.isRollback() && blames_target)
-    appendTo(steps, forBadRollbackTarget(factsOf(now, planned.intent.setting.inventory),
-                                         planned.intent.setting.version));
+    steps.append_range(forBadRollbackTarget(factsOf(now, planned.intent.setting.inventory),
+                                            planned.intent.setting.version));
   // An instance that was stopped on a suspicion may have the only good host.
   if (const auto stopped = stoppedIndexes(now.desired);
       !is_recorded && !stopped.empty() && findServing(now).empty())

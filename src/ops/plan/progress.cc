@@ -2,7 +2,6 @@
 
 #include <algorithm>
 
-#include "base/append.h"
 #include "ops/core/host_errors.h"
 #include "ops/core/snapshot.h"
 
@@ -85,14 +84,14 @@ void advance(Progress& progress, StepResult step) {
   all.down.merge(more.down);
   all.stopped.merge(more.stopped);
   all.pinned.merge(more.pinned);
-  appendTo(all.signalled, more.signalled);
-  appendTo(all.failures, more.failures);
-  appendTo(all.late_failures, more.late_failures);
-  appendTo(all.removed, more.removed);
-  appendTo(all.relocated, more.relocated);
-  appendTo(all.handed_over, more.handed_over);
-  appendTo(all.ended_runs, more.ended_runs);
-  appendTo(all.undo_errors, more.undo_errors);
+  all.signalled.append_range(more.signalled);
+  all.failures.append_range(more.failures);
+  all.late_failures.append_range(more.late_failures);
+  all.removed.append_range(more.removed);
+  all.relocated.append_range(more.relocated);
+  all.handed_over.append_range(more.handed_over);
+  all.ended_runs.append_range(more.ended_runs);
+  all.undo_errors.append_range(more.undo_errors);
   all.is_marked |= more.is_marked;
   all.views_unreachable |= more.views_unreachable;
   all.has_swapped |= more.has_swapped;

@@ -1,6 +1,5 @@
 #include "ops/queries/client_traces.h"
 
-#include "base/append.h"
 #include "ops/core/operation.h"
 #include "ops/core/probe.h"
 
@@ -39,7 +38,7 @@ TraceReader::TraceReader(Operation& operation, const ServiceName& service,
     : operation_(operation), service_(service), asked_(namesOf(hosts)), connections_(service) {
   for (const HostConnection* host : hosts) {
     std::vector<std::string>& addresses = traces_[host->name].addresses = {host->published_address};
-    appendTo(addresses, host->hello.addresses);
+    addresses.append_range(host->hello.addresses);
   }
   ask();
 }

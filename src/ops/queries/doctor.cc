@@ -4,7 +4,6 @@
 #include <functional>
 #include <set>
 
-#include "base/append.h"
 #include "base/text.h"
 #include "model/config/failure_domains.h"
 #include "model/parse/reader.h"
@@ -98,7 +97,7 @@ HostExam examine(HostPool& fleet, const HostName& host, const std::vector<HostNa
   if (asked) asked = askUsers(**connection, exam, fleet.inventory(), cancel);
   if (asked) asked = askProxy(**connection, exam, fleet.inventory(), cancel);
   if (asked)
-    asked = tryContainer(**connection, fleet, peers, cancel).map([&](const auto& reply) {
+    asked = tryContainer(**connection, fleet, peers, cancel).transform([&](const auto& reply) {
       exam.containers = reply;
     });
   if (!asked) exam.error = asked.error();
@@ -234,10 +233,10 @@ class Judge {
     judgeClock();
     judgeCores(reply);
     judgeCoreSize(reply);
-    appendTo(findings_, findPortOverlaps(exam_.host, inventory_.ports, services_, reply));
+    findings_.append_range(findPortOverlaps(exam_.host, inventory_.ports, services_, reply));
     addExposedPorts({exam_.hello.addresses, reply.listeners, reply.guarded_ports});
     judgeLimits(reply);
-    appendTo(findings_, findDistributionTroubles(exam_.host, services_, reply));
+    findings_.append_range(findDistributionTroubles(exam_.host, services_, reply));
     for (const std::string& problem : reply.problems) addDamage(reply, problem);
   }
 

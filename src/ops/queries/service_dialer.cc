@@ -2,7 +2,6 @@
 
 #include <algorithm>
 
-#include "base/append.h"
 #include "model/render/links.h"
 #include "ops/queries/known_names.h"
 
@@ -53,8 +52,8 @@ std::vector<HostName> ServiceDialer::hostsToAsk() {
   constexpr size_t kMostHostsAsked = 8;
   const std::lock_guard lock(mutex_);
   std::vector<HostName> order{current_};
-  appendTo(order, hosts_.inventory().registry_hosts);
-  appendTo(order, hosts_.inventory().host_order);
+  order.append_range(hosts_.inventory().registry_hosts);
+  order.append_range(hosts_.inventory().host_order);
   std::set<HostName> seen{HostName()};
   std::erase_if(order, [&](const HostName& host) { return !seen.insert(host).second; });
   order.resize(std::min(order.size(), kMostHostsAsked));

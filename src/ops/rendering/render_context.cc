@@ -1,6 +1,5 @@
 #include "ops/rendering/render_context.h"
 
-#include "base/append.h"
 #include "ops/artifacts/specs.h"
 #include "ops/checkout/inventory_commit.h"
 #include "ops/fleet/fixed_address.h"
@@ -53,7 +52,7 @@ Result<MemberList> membersOf(Operation& operation, const ServiceName& service,
     else
       unpublished.push_back(one);
   CCTL_TRY(const auto others, withAddresses(operation, unpublished));
-  appendTo(members.instances, others);
+  members.instances.append_range(others);
   // The members' hosts may all be down, which must not keep their clients from starting.
   std::optional<Spec> deployed;
   if (!desired.spec_digest.empty())

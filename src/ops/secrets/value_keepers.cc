@@ -2,7 +2,6 @@
 
 #include <algorithm>
 
-#include "base/append.h"
 #include "base/digest.h"
 #include "model/render/secret_uses.h"
 #include "ops/core/command_snapshot.h"
@@ -118,7 +117,7 @@ Result<RolloutValues> valuesOnHosts(Operation& operation, const RunSetting& sett
     Keepers others = secretKeepers(*setting.inventory, operation.secrets, manifest, {});
     others.merge(listed.value_or(Keepers()));
     std::vector<HostName> asked = hosts;
-    appendTo(asked, mastersFirst(operation, others));
+    asked.append_range(mastersFirst(operation, others));
     const bool needs_master = hasSecretsOfHosts(neededSecrets(*setting.inventory, manifest));
     for (const HostName& host : asked) {
       const Result<KeptValues> kept = readKept(operation, manifest.service, host);

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 
-#include "base/append.h"
 #include "base/text.h"
 #include "model/core/node_set.h"
 #include "model/plan/first_batch.h"
@@ -16,7 +15,8 @@ namespace {
 std::vector<InstanceId> publishedBy(const Wave& wave) {
   const Plan part = planOf(wave.steps);
   std::vector<InstanceId> ids = itemsOf<PublishStep>(part);
-  if (!itemsOf<StartStep>(part).empty()) appendTo(ids, instancesOf(itemsOf<CommitMoveStep>(part)));
+  if (!itemsOf<StartStep>(part).empty())
+    ids.append_range(instancesOf(itemsOf<CommitMoveStep>(part)));
   return ids;
 }
 

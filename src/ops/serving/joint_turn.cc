@@ -2,8 +2,6 @@
 
 #include <algorithm>
 
-#include "base/append.h"
-
 namespace cctl::ops {
 namespace {
 
@@ -12,7 +10,7 @@ template <typename Kind>
 bool mergeInto(std::vector<Step>& steps, const Step& step) {
   const auto same = std::ranges::find_if(steps, isStepOf<Kind>);
   if (same == steps.end() || !isStepOf<Kind>(step)) return false;
-  appendTo(std::get<Kind>(*same).items, std::get<Kind>(step).items);
+  std::get<Kind>(*same).items.append_range(std::get<Kind>(step).items);
   return true;
 }
 
@@ -64,7 +62,7 @@ void joinWaves(std::vector<Wave>& waves, size_t next, const Members& members) {
         waiting.push_back(step);
     }
   }
-  appendTo(joint.steps, waiting);
+  joint.steps.append_range(waiting);
   *first = std::move(joint);
   waves.erase(first + 1, last);
 }

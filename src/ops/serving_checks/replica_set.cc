@@ -2,7 +2,6 @@
 
 #include <algorithm>
 
-#include "base/append.h"
 #include "ops/core/observe.h"
 #include "ops/serving/joint_turn.h"
 #include "protocol/backups.h"
@@ -66,7 +65,7 @@ Result<Members> observeMembers(Operation& operation, const ServiceName& service)
                 [&](const HostName& host) { return !live.inventory().hosts.contains(host); });
   live.fleet.begin(hosts, Need::kShim);
   for (const Timer end(live.runtime(), kRolesSettleWithin);;) {
-    CCTL_TRY(Members members, observeService(live, service, hosts).map(membersOf));
+    CCTL_TRY(Members members, observeService(live, service, hosts).transform(membersOf));
     if (end.passed() || areRolesSettled(members)) return members;
     CCTL_CHECK(live.runtime().sleep(kAskMembersEvery, live.cancel));
   }
@@ -78,7 +77,7 @@ Result<Members> observeWithElectors(Operation& operation, const Manifest& manife
     const Manifest* other = operation.inventory().findService(needed);
     if (other == nullptr || !other->stateful) continue;
     CCTL_TRY(const Members electors, observeMembers(operation, needed));
-    appendTo(members, missingFromQuorum(electors));
+    members.append_range(missingFromQuorum(electors));
   }
   return members;
 }

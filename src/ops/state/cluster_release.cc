@@ -50,7 +50,7 @@ Result<void> raiseClusterRelease(registry::Registers& registers, WallTime now) {
                   {"release", thisBuild().version},
                   {"since", formatTime(cluster.release.empty() ? now : cluster.since)}})};
   };
-  return registry::update(registers, kClusterReleaseKey, raise).map([](const auto&) {});
+  return registry::update(registers, kClusterReleaseKey, raise).transform([](const auto&) {});
 }
 
 Result<void> ReleaseGate::checkMayWrite() {

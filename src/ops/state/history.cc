@@ -168,7 +168,9 @@ Result<HistoryEntry> decodeEntry(const JsonText& value) {
 
 Result<uint64_t> nextHistoryNumber(registry::Registers& registers, const ServiceName& service) {
   CCTL_TRY(const protocol::RegisterValue value, registers.read(headKey(service)));
-  return decodeHead(headKey(service), value.value).map([](const Head& head) { return head.next; });
+  return decodeHead(headKey(service), value.value).transform([](const Head& head) {
+    return head.next;
+  });
 }
 
 std::map<ServiceName, uint64_t> nextHistoryNumbers(registry::Registers& registers,

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 
-#include "base/append.h"
 #include "base/text.h"
 #include "serve/alerts/alert_lines.h"
 #include "serve/alerts/alert_targets.h"
@@ -549,7 +548,7 @@ void AlertLedger::raise(const AlertInput& input, const std::string& key,
   queue(alert, targets);
   if (turns_critical) endKeyBeforeRise(input, before_rise);
   std::erase_if(targets, has_it);
-  appendTo(open.notified, targets);
+  open.notified.append_range(targets);
 }
 
 // PagerDuty gets a risen alert under a new key, so it needs the end of the old one.

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 
-#include "base/append.h"
 #include "base/text.h"
 #include "model/core/utf8.h"
 #include "model/render/secret_uses.h"
@@ -121,8 +120,8 @@ Result<void> AlertSender::lead(AlertInput& input) {
   if (!input.events.empty()) last_event_ = input.events.back().id;
   if (runtime_.now() >= next_history_) {
     next_history_ = runtime_.now() + kReadHistoriesEvery;
-    appendTo(input.events,
-             deploys_.poll(cluster_.registers(), *input.cluster.inventory, input.now));
+    input.events.append_range(
+        deploys_.poll(cluster_.registers(), *input.cluster.inventory, input.now));
   }
   std::unique_lock lock(mutex_);
   of_cluster_.ledger.update(input);

@@ -134,7 +134,7 @@ Answer getUsage(const Call& call) {
   SilentSink sink;
   const auto pool = call.api.cluster.borrowHosts(sink, &call.gone);
   pool->begin({name}, ops::Need::kShim);
-  CCTL_TRY(ops::HostConnection * host, pool->await(name).map_error([](const Error& error) {
+  CCTL_TRY(ops::HostConnection * host, pool->await(name).transform_error([](const Error& error) {
     return Error{Code::kUnreachable, error.message};
   }));
   const protocol::UsageRequest request{filter.service ? filter.service->str() : "", filter.index,

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <nlohmann/json.hpp>
 
-#include "base/append.h"
 #include "model/config/master_service.h"
 #include "model/core/node_set.h"
 #include "ops/placement/host_load.h"
@@ -31,8 +30,8 @@ void addServicesWithoutFailover(const ClusterSnapshot& cluster,
       if (!ops::isStopped(service->desired, index) && cluster.stateOf(host) == HostState::kUp)
         by_host[host].push_back({name, index});
     if (by_host.size() == 1)
-      appendTo(critical[HostName(by_host.begin()->first)].without_failover,
-               by_host.begin()->second);
+      critical[HostName(by_host.begin()->first)].without_failover.append_range(
+          by_host.begin()->second);
   }
 }
 

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <nlohmann/json.hpp>
 
-#include "base/append.h"
 #include "base/build.h"
 #include "model/config/master_service.h"
 #include "ops/doctor/remedies_host.h"
@@ -120,7 +119,7 @@ void addAffected(const ClusterSummary& summary, const HostView& host, ClusterPro
     if (!is_here || manifest == nullptr || !manifest->place.count ||
         (manifest->failover && moves_by_itself) || problem.next.size() > kMostStepsOfHost)
       continue;
-    appendTo(problem.next, ops::forLostHost(factsOf(summary, name), host.name));
+    problem.next.append_range(ops::forLostHost(factsOf(summary, name), host.name));
   }
 }
 
@@ -160,7 +159,7 @@ void addDiskProblem(const HostView& host, const NextStep& examine, ClusterProble
 void addFaultProblems(const HostView& host, const NextStep& examine, ClusterProblems& problems) {
   const protocol::HostFaults& faults = host.figures.faults;
   std::vector<std::string> texts = faults.outages;
-  appendTo(texts, faults.stale_views);
+  texts.append_range(faults.stale_views);
   if (!texts.empty())
     problems.push_back({.kind = ProblemKind::kShim,
                         .critical = !faults.outages.empty(),
@@ -349,8 +348,8 @@ ClusterProblems currentProblems(const ClusterSummary& summary) {
                         one.critical, one.text, one.host, one.service, std::nullopt, one.since,
                         one.next});
   std::vector<Expiry> expiries = cluster.expiries;
-  appendTo(expiries, cluster.token_expiries);
-  appendTo(problems, expiryProblems(expiries, summary.now));
+  expiries.append_range(cluster.token_expiries);
+  problems.append_range(expiryProblems(expiries, summary.now));
   addOpenAlerts(cluster, problems);
   std::stable_partition(problems.begin(), problems.end(),
                         [](const ClusterProblem& problem) { return problem.critical; });

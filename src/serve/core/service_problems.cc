@@ -2,7 +2,6 @@
 
 #include <algorithm>
 
-#include "base/append.h"
 #include "base/text.h"
 #include "model/config/master_service.h"
 #include "model/core/consul_service.h"
@@ -107,7 +106,7 @@ class ServiceProblems {
       if (row.condition != Condition::kUnknown && !service_.isTakenOut(row.index)) addInstance(row);
     if (service_.health == ServiceHealth::kDown && service_.ready == 0 && !desired().isRetired())
       addOutage();
-    appendTo(found_, replicaSetProblemsOf(summary_, name_));
+    found_.append_range(replicaSetProblemsOf(summary_, name_));
     const auto& differences = summary_.snapshot->differences;
     if (const auto lasting = differences.find(name_); lasting != differences.end())
       for (const LastingDifference& one : *lasting->second) addDifference(one);
@@ -116,13 +115,13 @@ class ServiceProblems {
       if (isCurrentAndFailed(row) && problemAt(row.index, row.host) == nullptr) addInstance(row);
     for (const InstanceRow& row : service_.instances) addBackup(row);
     addBlocked();
-    appendTo(found_, taskProblemsOf(summary_, name_));
-    appendTo(found_, trafficProblemsOf(summary_, name_));
+    found_.append_range(taskProblemsOf(summary_, name_));
+    found_.append_range(trafficProblemsOf(summary_, name_));
     if (found_.size() > 1) preferEndOfCanary();
-    if (found_.empty()) appendTo(found_, crowdingOf(summary_, name_));
+    if (found_.empty()) found_.append_range(crowdingOf(summary_, name_));
     addUnserved();
     addFailedMoves();
-    appendTo(found_, failoverProblemsOf(summary_, name_));
+    found_.append_range(failoverProblemsOf(summary_, name_));
     addLayerDatabase();
     if (isMasterService(*summary_.snapshot->inventory, name_)) addLockedOut();
     if (name_.str() == kConsulService) addRefusedRegistrations();

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 
-#include "base/append.h"
 #include "model/config/master_service.h"
 #include "ops/ingress/proxy_counts.h"
 
@@ -117,7 +116,7 @@ class TrafficProblems {
       next = ops::forDueHooks(facts());
       next.front().label = "Run its migration again, if that is sound";
     }
-    if (lacks_migration || !errors.precedes_change) appendTo(next, ops::forBadChange(facts()));
+    if (lacks_migration || !errors.precedes_change) next.append_range(ops::forBadChange(facts()));
     // Only the operator knows whether the restore has undone a sound migration or a bad one.
     next.insert(errors.follows_deploy && !lacks_migration ? next.end() : next.begin(),
                 readLogs(std::nullopt));

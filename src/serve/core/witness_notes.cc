@@ -2,8 +2,6 @@
 
 #include <algorithm>
 
-#include "base/append.h"
-
 namespace cctl::serve {
 namespace {
 
@@ -62,7 +60,7 @@ void addWitnessNotes(const ClusterSummary& summary, const ServiceName& service,
     }
   }
   if (needs_operator && manifest != nullptr && manifest->place.count)
-    appendTo(problem.next, ops::forLostHost(factsOf(summary, service), HostName(problem.host)));
+    problem.next.append_range(ops::forLostHost(factsOf(summary, service), HostName(problem.host)));
 }
 
 }  // namespace cctl::serve

@@ -37,7 +37,8 @@ Result<void> checkPassedSocket() {
 
 Result<ConsulAgentConfig> readAgentConfig(const std::string& file) {
   CCTL_TRY(const std::string text, readFile(file));
-  return parseConsulAgentConfig(text).map_error([&](Error error) { return error.context(file); });
+  return parseConsulAgentConfig(text).transform_error(
+      [&](Error error) { return error.context(file); });
 }
 
 void prepareAgentProcess() {

@@ -96,7 +96,8 @@ Result<std::map<HostName, Result<void>>> InstalledMaster::tryBundle(
     const std::unique_ptr<Dialer> dialer = makeSshDialer(sshPolicy());
     for (const HostName& host : hosts) results[host] = {};
     ops::systemRuntime().forEach(hosts.size(), kLoginsAtOnce, [&](size_t i) {
-      results.at(hosts[i]) = dialer->dial(inventory, hosts[i], cancel).map([](const auto&) {});
+      results.at(hosts[i]) =
+          dialer->dial(inventory, hosts[i], cancel).transform([](const auto&) {});
     });
   }
   CCTL_CHECK(removeTree(directory));

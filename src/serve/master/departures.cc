@@ -2,7 +2,6 @@
 
 #include <utility>
 
-#include "base/append.h"
 #include "ops/state/records.h"
 
 namespace cctl::serve {
@@ -18,7 +17,7 @@ void Departures::add(const Move& move) { enqueue(move.from, {move.id}, kGatherDe
 void Departures::enqueue(const HostName& host, const std::vector<InstanceId>& ids, Millis delay) {
   {
     const std::lock_guard lock(mutex_);
-    appendTo(unwritten_[host], ids);
+    unwritten_[host].append_range(ids);
   }
   context_.slow_jobs.post("departures " + host.str(), delay, [this, host] { write(host); });
 }

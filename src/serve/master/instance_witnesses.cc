@@ -2,8 +2,6 @@
 
 #include <algorithm>
 
-#include "base/append.h"
-
 namespace cctl::serve {
 namespace {
 
@@ -58,7 +56,7 @@ void InstanceWitnesses::tick() {
     WitnessRounds& rounds = suspect->rounds;
     rounds.endLateRounds(now);
     if (rounds.isDue(now) && questions.size() < kMostQuestionsPerTick)
-      appendTo(questions, beginRound(*cluster, suspect, unheard.witnesses.at(placed.host)));
+      questions.append_range(beginRound(*cluster, suspect, unheard.witnesses.at(placed.host)));
     if (rounds.finding() == WitnessFinding::kNone) continue;
     findings.push_back(recordOfFinding(placed, rounds, unheard.is_braked));
     if (std::exchange(suspect->shown, rounds.finding()) != rounds.finding() || brake_has_changed)

@@ -211,7 +211,7 @@ class WorkerTask final : public BackupTask {
               const GenerationSpec current = withCurrentScripts(spec);
               return (step.isProof() ? performProofStep(host, current, step, scratch_, counter_)
                                      : performStep(host, current, step, scratch_, counter_))
-                  .map(protocol::encodeFields<BackupFindings>);
+                  .transform(protocol::encodeFields<BackupFindings>);
             },
             [done](const Result<std::string>& text) {
               done(text.and_then(parseJson).and_then(protocol::decodeFields<BackupFindings>));

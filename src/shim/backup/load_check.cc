@@ -69,7 +69,7 @@ Result<Loaded> loadBetweenTrials(const InsideCommand& dump, const std::string& d
                                  const std::function<Result<uint64_t>()>& load) {
   const std::optional<TrialDump> before = dumpIfBelow(dump, kLargestEmptyDump);
   const LoggedDatabases logged = findLoggedDatabases(dir);
-  CCTL_TRY(const uint64_t loaded, load().map_error(explainLoadFailure));
+  CCTL_TRY(const uint64_t loaded, load().transform_error(explainLoadFailure));
   CCTL_CHECK(checkNoStaleLog(dir, logged));
   if (!before) return Loaded::kData;
   if (loaded < before->size + kDumpNoise) {

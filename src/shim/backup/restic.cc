@@ -8,7 +8,6 @@
 #include <unistd.h>
 #include <algorithm>
 #include <nlohmann/json.hpp>
-#include "base/append.h"
 #include "base/digest.h"
 #include "base/file.h"
 #include "base/json.h"
@@ -288,7 +287,7 @@ Result<void> Restic::reindex() const {
                 restic->lastWords());
   if (packs.empty()) return {};
   words = {"repair", "packs"};
-  appendTo(words, packs);
+  words.append_range(packs);
   // It leaves a copy of each pack in its working directory.
   CCTL_TRY(restic, start(words, {}, repository_.env.at("RESTIC_CACHE_DIR")));
   return restic->wait(deadline_);

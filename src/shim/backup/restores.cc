@@ -1,6 +1,5 @@
 #include "shim/backup/restores.h"
 
-#include "base/append.h"
 #include "base/digest.h"
 #include "shim/backup/coverage.h"
 #include "shim/backup/host_tools.h"
@@ -196,7 +195,7 @@ void Restores::complete(Restore& restore, const protocol::StopReply& stopped) {
     if (request.snapshot.is_dump && !reply.set_aside.empty())
       reply.notes =
           notesOnUnloadedFiles(reply.set_aside.front(), savedDirOf(host_.root, restore.spec));
-    appendTo(reply.notes, outcome.warnings);
+    reply.notes.append_range(outcome.warnings);
     return protocol::encodeReply(reply);
   };
   restore.worker = std::make_unique<Worker>(host_.loop, work, then(restore, &Restores::answer),
@@ -232,7 +231,7 @@ void Restores::undo(const InstanceRef& ref, Undone done) {
     undos_[ref].worker.emplace(
         host_.loop, [&] { return withoutPayload(undoReplacement(host_.root, ref)); },
         [this, ref](const Result<std::string>& undone) {
-          onUndone(ref, undone.map([](const auto&) {}));
+          onUndone(ref, undone.transform([](const auto&) {}));
         },
         Worker::Options());
   });

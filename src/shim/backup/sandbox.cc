@@ -175,7 +175,7 @@ Result<void> runInSandbox(const std::string& root, const protocol::GenerationSpe
                           const std::function<Result<void>(const std::string&)>& work) {
   CCTL_TRY(PipeEnds report, makePipe());  // an error's code as one byte, and its message
   if (::fchdir(scratch.get()) != 0 || ::unshare(CLONE_NEWPID) != 0)
-    return fail(cannotIsolate(failErrno(errno, "cannot create a PID namespace").value()));
+    return fail(cannotIsolate(failErrno(errno, "cannot create a PID namespace").error()));
   const auto body = [&] {
     ::prctl(PR_SET_PDEATHSIG, SIGKILL);
     if (pollfd parent{report.write.get(), 0, 0}; ::poll(&parent, 1, 0) != 0) return false;

@@ -11,7 +11,6 @@
 #include <cstdio>
 #include <tuple>
 
-#include "base/append.h"
 #include "base/file.h"
 #include "model/core/host_paths.h"
 #include "shim/container/layer_seed.h"
@@ -250,7 +249,7 @@ Result<User> findContainerUser(const ContainerOrder& order) {
     CCTL_CHECK(addAliases("/etc/passwd", change->from.uid, user.uid, user.gid));
     CCTL_CHECK(addAliases("/etc/group", change->from.gid, user.gid));
     if (order.inherits_groups)
-      appendTo(user.groups, groupsToInherit(change->from, readAccounts("/etc/group")));
+      user.groups.append_range(groupsToInherit(change->from, readAccounts("/etc/group")));
     return user;
   });
 }

@@ -8,7 +8,6 @@
 #include <cstdio>
 #include <set>
 
-#include "base/append.h"
 #include "base/digest.h"
 #include "base/file.h"
 #include "model/core/host_paths.h"
@@ -93,7 +92,7 @@ Result<void> seedVolume(const std::string& copy, const HostMount& volume, uint32
 Result<void> seedVolumes(const ContainerOrder& order, uint32_t uid, uint32_t gid) {
   const std::optional<LayerNote> own = decodeLayerNote(order.layer_note);
   std::vector<HostMount> volumes = order.volumes;
-  appendTo(volumes, order.mounts);
+  volumes.append_range(order.mounts);
   std::erase_if(volumes, std::mem_fn(&HostMount::read_only));
   if (!own || own->isOfCommand() || volumes.empty()) return {};
   // A restart with the same volumes does not wait for this.
@@ -128,8 +127,8 @@ protocol::LayerDatabases layerDatabasesOf(const std::string& root, const std::st
     if (const auto note = readLayerNote(dir);
         note && note->owner == instance && containerLives(dir)) {
       runs = true;
-      appendTo(all,
-               describeDatabases(databasesOfContainer(dir), paths::join(dir, layout::kImageLink)));
+      all.append_range(
+          describeDatabases(databasesOfContainer(dir), paths::join(dir, layout::kImageLink)));
     }
   return runs ? all : describeDatabases(findDatabases(seedOf(root, instance)), "");
 }

@@ -91,7 +91,8 @@ Result<void> inNetwork(const std::string& path, const std::function<Result<void>
 
 Result<Fd> openInNetwork(const std::string& path, const std::function<Result<Fd>()>& open) {
   Fd opened;
-  CCTL_CHECK(inNetwork(path, [&] { return open().map([&](Fd fd) { opened = std::move(fd); }); }));
+  CCTL_CHECK(
+      inNetwork(path, [&] { return open().transform([&](Fd fd) { opened = std::move(fd); }); }));
   return opened;
 }
 

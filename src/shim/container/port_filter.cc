@@ -8,7 +8,6 @@
 #include <nlohmann/json.hpp>
 #include <span>
 
-#include "base/append.h"
 #include "model/core/host_paths.h"
 #include "model/core/public_address.h"
 #include "shim/container/processes.h"
@@ -109,7 +108,7 @@ PortFilter portFilterOf(const std::string& root, const protocol::GenerationSpec&
   PortFilter filter;
   for (const auto& [host, addresses] : peers.hosts) {
     if (addresses.empty()) return {};
-    appendTo(filter.admitted, addresses);
+    filter.admitted.append_range(addresses);
   }
   for (const std::string& name : spec.internal_ports)
     if (spec.ports.contains(name)) filter.ports.push_back(spec.ports.at(name));

@@ -141,7 +141,7 @@ KeptRequest onRevertRestore(const Parts& parts, Restores& restores,
   if (auto may = admitRestoreCaller(parts, request.instance, request.caller); !may)
     return reject(responder, may.error());
   const auto reply = [responder](const Result<void>& undone) {
-    answer<protocol::Empty>(responder)(undone.map([] { return protocol::Empty(); }));
+    answer<protocol::Empty>(responder)(undone.transform([] { return protocol::Empty(); }));
   };
   restores.undo(request.instance, [=, &restores, root = parts.host.root](Result<void> result) {
     if (result) result = reopenReplacement(root, request.instance, request.caller.token);

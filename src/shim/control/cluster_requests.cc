@@ -1,6 +1,5 @@
 #include "shim/control/cluster_requests.h"
 
-#include "base/append.h"
 #include "base/file.h"
 #include "model/core/host_paths.h"
 #include "protocol/cluster_facts.h"
@@ -39,9 +38,8 @@ void addClusterRequests(Router& router, const Parts& parts) {
   router.add<protocol::ClusterReleaseRequest>([&](const auto& request, const Responder& responder) {
     router.setClusterRelease(request.release);
     answer<protocol::Empty>(responder)(
-        replaceFile(paths::clusterReleaseFile(parts.host.root), request.release, 0644).map([] {
-          return protocol::Empty{};
-        }));
+        replaceFile(paths::clusterReleaseFile(parts.host.root), request.release, 0644)
+            .transform([] { return protocol::Empty{}; }));
     return KeptRequest();
   });
 }
@@ -49,7 +47,7 @@ void addClusterRequests(Router& router, const Parts& parts) {
 std::vector<int> guardedPorts(const Host& host) {
   std::vector<int> ports;
   forEachProcess(host, [&](const protocol::GenerationSpec& spec, int pid) {
-    appendTo(ports, filteredPorts(spec, pid));
+    ports.append_range(filteredPorts(spec, pid));
   });
   return ports;
 }

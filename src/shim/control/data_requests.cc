@@ -129,7 +129,7 @@ class DataRead final : public DataTransfer {
                            : buffer.size(),
                MSG_DONTWAIT);
     if (got < 0 && (errno == EAGAIN || errno == EINTR)) return;
-    if (got < 0) return responder_.error(failErrno(errno, "cannot read the archive").value());
+    if (got < 0) return responder_.error(failErrno(errno, "cannot read the archive").error());
     const std::string_view bytes(buffer.data(), static_cast<size_t>(got));
     if (got > 0)
       return compressor_ ? responder_.data(compressor_->compress(bytes)) : responder_.data(bytes);

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 
-#include "base/append.h"
 #include "base/file.h"
 #include "model/core/host_paths.h"
 #include "shim/install/machine.h"
@@ -33,7 +32,7 @@ protocol::HostFaults findHostFaults(const Host& host, const Links& links, const 
   protocol::HostFaults faults{.outages = links.problems(),
                               .stale_views = views.problems(),
                               .is_new_machine = isNewMachine(host.root)};
-  if (host.socket_problems) appendTo(faults.outages, host.socket_problems());
+  if (host.socket_problems) faults.outages.append_range(host.socket_problems());
   if (const auto nat = readNatState(); nat && !nat->problem.empty() && hasNatContainers())
     faults.outages.emplace_back("containers have lost their outbound traffic");
   for (const InstanceRecord& instance : host.state.data().instances)

@@ -1,6 +1,5 @@
 #include "shim/control/instance_requests.h"
 
-#include "base/append.h"
 #include "protocol/generation_spec.h"
 #include "protocol/listeners.h"
 #include "shim/container/processes.h"
@@ -144,7 +143,7 @@ KeptRequest onReconfigure(const Parts& parts, const ReconfigureRequest& request,
 
 std::vector<std::string> secretsInLogOf(const Parts& parts, const InstanceRef& ref) {
   std::vector<std::string> secrets = parts.supervisor.secretsOf(ref);
-  if (parts.supervisor.logOf(ref)) appendTo(secrets, readPastSecrets(parts.host.root, ref));
+  if (parts.supervisor.logOf(ref)) secrets.append_range(readPastSecrets(parts.host.root, ref));
   return secrets;
 }
 

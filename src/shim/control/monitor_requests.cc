@@ -99,11 +99,10 @@ void storeUsage(const protocol::UsageReply& usage, SeriesStore& series) {
 // the end of the turn. Changes therefore coalesce while the client is not reading.
 class MonitorRequests::Stream final : public Request, public std::enable_shared_from_this<Stream> {
  public:
-  Stream(MonitorRequests& owner, Responder responder, const protocol::WatchRequest& request)
+  Stream(MonitorRequests& owner, Responder responder)
       : owner_(owner),
         host_(owner.parts_.host),
         responder_(std::move(responder)),
-        request_(request),
         observer_(host_.journal.observe([this](const protocol::Event& event) { onEvent(event); })) {
     owner_.streams_.insert(this);
     owner_.sampler_.setRecording(true);
@@ -200,7 +199,6 @@ class MonitorRequests::Stream final : public Request, public std::enable_shared_
   MonitorRequests& owner_;
   Host& host_;
   const Responder responder_;
-  const protocol::WatchRequest request_;
   const uint64_t observer_;
   const std::string boot_id_ = bootId();
 
@@ -246,10 +244,10 @@ MonitorRequests::MonitorRequests(Router& router, const Parts& parts, Names& name
                   return KeptRequest();
                 });
   router.add<protocol::WatchRequest>(
-      [this](const protocol::WatchRequest& request, const Responder& responder) {
+      [this](const protocol::WatchRequest&, const Responder& responder) {
         State& state = parts_.host.state;
         if (!std::exchange(state.data().watched, true)) state.touch();
-        auto stream = std::make_shared<Stream>(*this, responder, request);
+        auto stream = std::make_shared<Stream>(*this, responder);
         stream->onSample(sampler_.hostNow());
         return KeptRequest(stream);
       });

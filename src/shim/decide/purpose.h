@@ -1,6 +1,8 @@
 // Why the shim starts a process, and how the purposes differ.
 #pragma once
 
+#include <utility>
+
 namespace cctl::shim {
 
 enum class Purpose {
@@ -61,7 +63,7 @@ constexpr PurposeRules rulesOf(Purpose purpose) {
     case Purpose::kForwarder: return {Place::kHost,     Lifetime::kAdopted, false,   false};
   }
   // clang-format on
-  __builtin_unreachable();
+  std::unreachable();
 }
 
 }  // namespace cctl::shim

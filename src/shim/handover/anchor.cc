@@ -229,7 +229,7 @@ Error becomeAnchor(const std::string& executable, const std::string& root, const
   words.insert(words.end(), shared.begin(), shared.end());
   const int error = tryExec(executable, std::move(words), fds.numbers());
   for (const int fd : fds.numbers()) ::fcntl(fd, F_SETFD, FD_CLOEXEC);
-  return failErrno(error, executable).value();
+  return failErrno(error, executable).error();
 }
 
 }  // namespace cctl::shim

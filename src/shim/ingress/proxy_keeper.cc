@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <csignal>
 
-#include "base/append.h"
 #include "base/file.h"
 #include "model/config/master_service.h"
 #include "model/core/host_paths.h"
@@ -51,7 +50,7 @@ ProxyKeeper::ProxyKeeper(Host& host, const Names& names, ReachWatch& reach, Prim
 }
 
 ProxyKeeper::~ProxyKeeper() {
-  appendTo(await_this_round_, await_next_round_);
+  await_this_round_.append_range(await_next_round_);
   for (const auto& done : await_this_round_) done();
 }
 
@@ -132,7 +131,7 @@ void ProxyKeeper::noteChange() {
 void ProxyKeeper::beginRound() {
   timer_.reset();
   has_changed_ = false;
-  appendTo(await_this_round_, std::exchange(await_next_round_, {}));
+  await_this_round_.append_range(std::exchange(await_next_round_, {}));
   const ProxyUpdate::Goal goal{selectServers(), certificates_, ""};
   if (const Result<void> written = writeFiles(goal); !written)
     updateProcess(goal, written.error().message);

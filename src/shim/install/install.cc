@@ -163,7 +163,7 @@ bool await(Condition condition, Millis longest) {
 bool gone(const std::string& root) { return runningShim(root) == 0; }
 
 Result<void> orderAway(const std::string& root, protocol::ShutdownRequest request) {
-  return ask<protocol::Empty>(root, request, Deadline::in(kAnswerTime)).map([](auto) {});
+  return ask<protocol::Empty>(root, request, Deadline::in(kAnswerTime)).transform([](auto) {});
 }
 
 bool isShimOf(const std::string& root, int pid) {
@@ -221,7 +221,7 @@ Result<void> takeDown(const std::string& root, bool stop_services, const Caller&
 }
 
 Result<void> bringUp(const InstallRequest& request, bool systemd) {
-  if (!systemd) return startDaemon(request.root).map([](bool) {});
+  if (!systemd) return startDaemon(request.root).transform([](bool) {});
   CCTL_CHECK(systemctl("restart", request.cluster));
   if (await([&] { return greet(request.root).has_value(); }, kAnswerTime)) return {};
   return fail(Code::kTimeout, "the shim does not answer; see `systemctl {}status {}`{}",
@@ -286,8 +286,9 @@ Result<InstallOutcome> leaveNewer(const InstallRequest& request, const Build& ne
     CCTL_CHECK(pointCurrent(request.root, binary));
   outcome.build = {hello.version, hello.commit_time};
   outcome.digest = hello.digest;
-  outcome.boot_hook =
-      loadIdentity(request.root).map([](const Identity& i) { return i.boot_hook; }).value_or(false);
+  outcome.boot_hook = loadIdentity(request.root)
+                          .transform([](const Identity& i) { return i.boot_hook; })
+                          .value_or(false);
   if (request.boot_hook && (!outcome.boot_hook || !lostBootFile(request.cluster).empty()))
     outcome.boot_hook_problem = installBootHook(request.root, request.cluster).reason;
   outcome.reason = fmt::format("a newer shim ({}) is installed; {} was not put in its place",

@@ -7,7 +7,6 @@
 #include <csignal>
 #include <set>
 
-#include "base/append.h"
 #include "base/split.h"
 #include "shim/decide/reports.h"
 #include "shim/launch/tool_plans.h"
@@ -52,7 +51,7 @@ void killSession(int leader) {
   if (leader <= 0) return;
   std::vector<int> family{leader};
   for (size_t i = 0; i < family.size(); ++i)
-    appendTo(family, childrenOf(family[i]).value_or(std::vector<int>()));
+    family.append_range(childrenOf(family[i]).value_or(std::vector<int>()));
   signalOwnGroup(leader, SIGKILL);
   for (size_t i = 1; i < family.size(); ++i) ::kill(family[i], SIGKILL);
   std::set<int> killed = {leader};

@@ -171,7 +171,7 @@ Result<bool> addNewRoute(const KernelRoute& route) {
 }
 
 Result<void> addRoute(const KernelRoute& route) {
-  return addNewRoute(route).map([](bool) {});
+  return addNewRoute(route).transform([](bool) {});
 }
 
 Result<void> addTcpSourceRule(const std::string& ip, int port, uint8_t table) {

@@ -398,7 +398,7 @@ void reap(int pid) {
   }
 }
 
-tl::unexpected<Error> failureOf(const ChildNotes& failure, const SpawnRequest& request) {
+std::unexpected<Error> failureOf(const ChildNotes& failure, const SpawnRequest& request) {
   const std::string& name = request.argv.empty() ? request.path : request.argv.front();
   auto why = failErrno(failure.error, kStepNames[static_cast<size_t>(failure.step) % kSteps]);
   // A user's limit on processes shows at exec (execve(2)).
@@ -409,7 +409,7 @@ tl::unexpected<Error> failureOf(const ChildNotes& failure, const SpawnRequest& r
     detail = "only a shim that runs as root can lower it";
   if (failure.step == kExec && failure.error == ENOENT)
     detail = describeMissingInterpreter(request.path);
-  return fail(for_want ? Code::kError : Code::kFailed, "{}: cannot {}{}", name, why.value().message,
+  return fail(for_want ? Code::kError : Code::kFailed, "{}: cannot {}{}", name, why.error().message,
               detail.empty() ? "" : " (" + detail + ")");
 }
 

@@ -201,7 +201,7 @@ bool Journal::cutTail(Segment& segment, uint64_t good_end) {
   const std::string path = pathOf(segment);
   const std::string tail = fmt::format("a torn tail of {} bytes", segment.size - good_end);
   if (::truncate(path.c_str(), static_cast<off_t>(good_end)) != 0) {
-    problems_.push_back(fmt::format("{}, behind {}", failErrno(errno, path).value().message, tail));
+    problems_.push_back(fmt::format("{}, behind {}", failErrno(errno, path).error().message, tail));
     ++next_seq_;  // of the line that it was to be
     return false;
   }

@@ -108,7 +108,8 @@ class HostPreparation final : public Preparation {
 
   void findRelease() {
     if (spec_.no_release) return next();
-    continueIf(installedRelease().map([this](const auto& release) { run_->release = release; }));
+    continueIf(
+        installedRelease().transform([this](const auto& release) { run_->release = release; }));
   }
 
   void restoreDirs() {

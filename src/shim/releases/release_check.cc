@@ -75,7 +75,7 @@ void FileCheck::open() {
   fd_.reset(::open(path_.c_str(), O_RDONLY | O_NOFOLLOW | O_CLOEXEC | O_NONBLOCK));
   done_ = true;
   if (!fd_) {
-    problem_ = errno == ENOENT ? "missing" : failErrno(errno, "cannot be read").value().message;
+    problem_ = errno == ENOENT ? "missing" : failErrno(errno, "cannot be read").error().message;
   } else if (::fstat(fd_.get(), &info_) != 0 || !S_ISREG(info_.st_mode)) {
     problem_ = "not a regular file";
   } else if (const mode_t installed = installedMode(file_, /*is_private=*/true);
@@ -99,7 +99,7 @@ bool FileCheck::step(size_t& budget) {
     const ssize_t got = ::read(fd_.get(), buffer.get(), size);
     if (got < 0 && errno == EINTR) continue;
     if (got < 0) {
-      problem_ = failErrno(errno, "cannot be read").value().message;
+      problem_ = failErrno(errno, "cannot be read").error().message;
       done_ = true;
     } else if (got == 0) {
       finish();

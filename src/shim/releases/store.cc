@@ -307,7 +307,7 @@ Result<bool> Incoming::reuse(size_t budget) {
     CCTL_TRY(const bool copied, copySome(budget));
     if (!copied) return false;
   }
-  return openNext().map([] { return true; });
+  return openNext().transform([] { return true; });
 }
 
 // True when the file at reuse_next_ is done with: copied, or, when its copy elsewhere has changed
@@ -565,7 +565,7 @@ Result<void> Store::installTwin(const ReleaseManifest& twin, const std::string& 
   CCTL_CHECK(linkSharedImage(root_, dirOf(twin), link));
   const Result<bool> installed = install(own, link, nullptr);
   ::unlink(link.c_str());
-  return installed.map([](bool) {});
+  return installed.transform([](bool) {});
 }
 
 Result<void> Store::removeStandIns(const ReleaseManifest& image) {

@@ -2,7 +2,6 @@
 
 #include <csignal>
 
-#include "base/append.h"
 #include "base/digest.h"
 #include "shim/decide/backup_rules.h"
 #include "shim/decide/redaction.h"
@@ -111,7 +110,7 @@ Result<void> BackupRun::recordLineage() {
         if (record.epoch == 0) record.last.reset();  // it was of other data
         record.epoch = fresh_.epoch;
         record.filled = filled_;
-        appendTo(record.may_be_empty, emptied_);
+        record.may_be_empty.append_range(emptied_);
         record.serial = fresh_.serial + 1;
         record.volume = settings().volume;
         record.was_empty = fresh_.is_empty;
@@ -251,7 +250,7 @@ void BackupRun::onSaved(const BackupFindings& found) {
   resume();
   fresh_.id = found.saved;
   bytes_ = found.bytes;
-  appendTo(reply_.notes, found.notes);
+  reply_.notes.append_range(found.notes);
   if (!found.gap.empty()) reply_.gap += (reply_.gap.empty() ? "" : "; ") + found.gap;
   reply_.on_same_disk = found.on_same_disk;
   if (!fresh_.is_dump)

@@ -15,7 +15,6 @@
 #include <map>
 #include <set>
 
-#include "base/append.h"
 #include "base/core_file.h"
 #include "base/file.h"
 #include "model/core/host_paths.h"
@@ -261,8 +260,8 @@ void removeCoresForRoom(const std::string& root, uint64_t room) {
   if (hasRoomFor(room, root)) return;
   std::map<std::string, std::vector<KeptFile>> by_service;
   for (const protocol::InstanceRef& ref : withCoreDirs(root, ""))
-    appendTo(by_service[ref.service],
-             keptFilesIn(paths::coreDir(root, ref.service, ref.index), /*are_reports=*/false));
+    by_service[ref.service].append_range(
+        keptFilesIn(paths::coreDir(root, ref.service, ref.index), /*are_reports=*/false));
   std::vector<KeptFile> older;
   std::vector<KeptFile> newest;
   for (auto& [service, cores] : by_service) {

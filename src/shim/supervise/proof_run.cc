@@ -1,6 +1,5 @@
 #include "shim/supervise/proof_run.h"
 
-#include "base/append.h"
 #include "shim/decide/proof_rules.h"
 #include "shim/decide/redaction.h"
 #include "shim/decide/reports.h"
@@ -41,7 +40,7 @@ void ProofRun::runStep() {
 
 void ProofRun::onStep(const Result<BackupFindings>& found) {
   if (!found) return end(fail(found.error()));
-  appendTo(reply_.notes, found->notes);
+  reply_.notes.append_range(found->notes);
   if (order_.steps.front() == ProofStep::kCheck) {
     if (found->snapshots.empty())
       return end(
@@ -93,7 +92,7 @@ protocol::BackupProgress ProofRun::progress() const {
 void ProofRun::note(protocol::BackupRecord& record) const {
   const WallTime now = platform_.loop.clock().wall();
   const Result<std::string> result =
-      outcome_->map([](const auto& reply) { return reply.snapshot; });
+      outcome_->transform([](const auto& reply) { return reply.snapshot; });
   if (order_.steps.front() == ProofStep::kCheck) {
     noteProofEnded(record.check, result, now);
     if (record.check.damaged) record.verify.retry_at.reset();

@@ -210,7 +210,7 @@ void Renderings::preStop(const protocol::PreStopRequest& request, ReplyTo<protoc
   if (!hasPreStopToRun(target)) return done(protocol::Empty{});
   journalRequest(storage_, id, request.caller, "pre_stop");
   auto hook = startPreStop(platform_, *target, [=, this](const Result<void>& ran) {
-    endBusy(id, [&] { done(ran.map([] { return protocol::Empty{}; })); });
+    endBusy(id, [&] { done(ran.transform([] { return protocol::Empty{}; })); });
   });
   if (!hook) return done(fail(hook.error()));
   setBusy(id, std::move(*hook));

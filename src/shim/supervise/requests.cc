@@ -39,8 +39,8 @@ void journalRequest(Storage& storage, const GenerationId& id, const protocol::Ca
   storage.journal(eventAbout(id, protocol::EventKind::kOrder, std::move(text), caller));
 }
 
-tl::unexpected<Error> refuseStart(Storage& storage, const protocol::InstanceRef& ref,
-                                  const protocol::Caller& caller, const Error& why) {
+std::unexpected<Error> refuseStart(Storage& storage, const protocol::InstanceRef& ref,
+                                   const protocol::Caller& caller, const Error& why) {
   if (parseInstanceId(instanceName(ref)))
     storage.journal(
         eventAbout({ref}, protocol::EventKind::kRefused, "not started: " + why.message, caller));

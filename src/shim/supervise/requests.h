@@ -16,8 +16,8 @@ uint64_t newestIncarnation(const Platform& platform);
 void journalRequest(Storage& storage, const GenerationId& id, const protocol::Caller& caller,
                     std::string text);
 // Journals why a start was not even tried, and returns that error.
-tl::unexpected<Error> refuseStart(Storage& storage, const protocol::InstanceRef& ref,
-                                  const protocol::Caller& caller, const Error& why);
+std::unexpected<Error> refuseStart(Storage& storage, const protocol::InstanceRef& ref,
+                                   const protocol::Caller& caller, const Error& why);
 
 // Answers once the state is on the disk. If it cannot be written, the error begins with `outcome`,
 // which says what has happened to the instance all the same.

@@ -55,7 +55,7 @@ Result<std::unique_ptr<Command>> startPreStop(const Platform& platform,
     return fail(journaled({Code::kFailed, redact(start.error().message, generation.secrets())}));
   return (*start)(hook.timeout, [=, program = hook.argv.front(),
                                  secrets = generation.secrets()](const CommandResult& result) {
-    done(outcomeOfCommand(result, program, secrets).map_error(journaled));
+    done(outcomeOfCommand(result, program, secrets).transform_error(journaled));
   });
 }
 

@@ -391,7 +391,7 @@ void Supervisor::signal(const protocol::SignalRequest& request, Done<protocol::E
     if (renderings_->deferWhileBusy(id, [=, this] { signal(request, done); })) return;
     journalRequest(storage_, id, request.caller, "reload");
     return renderings_->reload(id, request.signal, [done](const Result<void>& reloaded) {
-      done(reloaded.map([] { return protocol::Empty{}; }));
+      done(reloaded.transform([] { return protocol::Empty{}; }));
     });
   }
   const bool runs = target && target->runsProgram();

@@ -45,7 +45,7 @@ class UpgradeTest(SharedCluster):
         source = shutil.copytree(Path(__file__).resolve().parent / "client", Path(self.c.directory, "cxx"))
         for arguments in (["-B", "build", "-G", "Ninja", f"-DCMAKE_PREFIX_PATH={prefix}"], ["--build", "build"],
                           ["--install", "build", "--prefix", source / "stage"]):
-            output_of("cmake", *arguments, cwd=source, env={**self.c.environment(), "CXX": "clang++"})
+            output_of("cmake", *arguments, cwd=source, env={**self.c.environment(), "CXX": "clang++-22"})
         self.c.manifest("cxx-client", CXX_CLIENT)
         self.c.run("release", "add", "cxx-client", "1.0.0", source / "stage")
         self.c.run("deploy", "cxx-client", "1.0.0")

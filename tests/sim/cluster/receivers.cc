@@ -3,7 +3,6 @@
 #include <nlohmann/json.hpp>
 #include <set>
 
-#include "base/append.h"
 #include "serve/alerts/alert_messages.h"
 #include "sim/cluster/cluster.h"
 
@@ -223,7 +222,7 @@ Violations Receivers::checkAgreement() {
   // A restored registry lacks the alerts that were sent since its backup.
   if (cluster_.registry_was_restored) return {};
   Violations found = findDisagreement();
-  appendTo(found, findSilentOutages());
+  found.append_range(findSilentOutages());
   return found;
 }
 

@@ -269,9 +269,9 @@ Schedule randomSchedule(uint64_t seed) {
   const size_t backup_at = dice.below(kEventsPerSchedule * 8);
   const size_t restore_at = backup_at + 1 + dice.below(kEventsPerSchedule / 2);
   for (size_t i = 0; i < kEventsPerSchedule; ++i) {
-    appendTo(schedule, parseSchedule(i == backup_at    ? "back-up-registry"
-                                     : i == restore_at ? "restore-registry"
-                                                       : dice.event(with_shop)));
+    schedule.append_range(parseSchedule(i == backup_at    ? "back-up-registry"
+                                        : i == restore_at ? "restore-registry"
+                                                          : dice.event(with_shop)));
     schedule.push_back(std::string("wait ") +
                        dice.oneOf({"30", "300", "700", "1500", "3000", "6000", "12000"}));
   }
@@ -295,7 +295,7 @@ Played playSchedule(const Schedule& schedule, const Mutant& mutant) {
   stage.settle(kStableFor);
   const auto check_receivers = [&] {
     if (cluster.setup.with_receivers)
-      appendTo(cluster.violations, cluster.receivers.checkAgreement());
+      cluster.violations.append_range(cluster.receivers.checkAgreement());
   };
   check_receivers();
   Violations found = checkEnd(stage, static_cast<size_t>(cluster.world.commands));

@@ -80,7 +80,7 @@ Command deploy(const std::string& service, const std::string& version,
             // Reading the store again would take most of a simulation's time.
             if (stored != nullptr && stored->store->directory() == operation.inventory().releases)
               own.sources.given = [&](const ServiceName&, const Version&) { return *stored; };
-            return reportOf(ops::deploy(operation, own).map(ops::combineOutcomes));
+            return reportOf(ops::deploy(operation, own).transform(ops::combineOutcomes));
           }};
 }
 
@@ -103,8 +103,8 @@ Command rollback(const std::string& service, const std::string& version,
             const auto to = version.empty() ? std::nullopt : std::optional(Version(version));
             const auto outcome = ops::rollback(operation, request, to, change);
             if (outcome && !outcome->done.empty()) return Report();
-            return reportOf(
-                outcome.map([](const auto& one) { return ops::combineOutcomes(one.processes); }));
+            return reportOf(outcome.transform(
+                [](const auto& one) { return ops::combineOutcomes(one.processes); }));
           }};
 }
 

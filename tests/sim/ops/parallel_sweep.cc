@@ -4,7 +4,6 @@
 #include <iostream>
 #include <nlohmann/json.hpp>
 
-#include "base/append.h"
 #include "ops/state/lock.h"
 #include "sim/cluster/fibers.h"
 #include "sim/ops/installed_masters.h"
@@ -173,11 +172,11 @@ ParallelRound runOnFibers(World& world, const ParallelCommand& command, Mishap m
     if (!effect.changes) return;
     if (++round.effects == at) inject(mishap, process);
     Violations found = checkSideBySide(world, command, round.most_changing);
-    appendTo(found, checkDependantHasServers(world));
+    found.append_range(checkDependantHasServers(world));
     violations.insert(found.begin(), found.end());
   };
   round.outcome = run(world, command.make(command.parallel), options);
-  appendTo(round.outcome.violations, Violations(violations.begin(), violations.end()));
+  round.outcome.violations.append_range(Violations(violations.begin(), violations.end()));
   return round;
 }
 
@@ -191,8 +190,8 @@ Violations checkRepeated(World& world, const ParallelCommand& command, const Out
     if (!again.done()) found.push_back("the repetition fails:\n" + again.text());
   }
   // What a fault has left on other services is for `sync` or a master.
-  if (!first.done() || !first.warnings.empty()) appendTo(found, run(world, sync()).violations);
-  appendTo(found, checkConverged(world));
+  if (!first.done() || !first.warnings.empty()) found.append_range(run(world, sync()).violations);
+  found.append_range(checkConverged(world));
   // A repeated drain may choose other hosts.
   if ((first.done() || command.action != "drain") && resultOf(world) != expected)
     found.push_back(fmt::format("it ends with\n{}\ninstead of\n{}", resultOf(world), expected));
@@ -213,7 +212,7 @@ size_t sweepCommand(World before, const ParallelCommand& command, size_t step) {
     if (mishap == Mishap::kNone && (!round.outcome.done() || round.most_changing < 2))
       found.emplace_back("it does not change services side by side");
     if (mishap == Mishap::kLostReply) world.now += ops::kLeaseDuration * 2;  // it may have a lock
-    appendTo(found, checkRepeated(world, command, round.outcome, resultOf(serial)));
+    found.append_range(checkRepeated(world, command, round.outcome, resultOf(serial)));
     ++rounds;
     if (found.empty()) return round.effects;
     std::cout << fmt::format("FAILED: {}, mishap {} at effect {}\n  ! {}\n", command.action,

@@ -49,7 +49,7 @@ TEST_CASE("errors carry their code and gain context on the way up") {
   CHECK(quarter(8).value() == 2);
   CHECK(quarter(6).error().code == Code::kBadInput);
   CHECK(quarter(6).error().context("six").message == "six: 3 is odd");
-  CHECK(failErrno(ENOSPC, "/x").value().code == Code::kNoSpace);
+  CHECK(failErrno(ENOSPC, "/x").error().code == Code::kNoSpace);
 }
 
 TEST_CASE("code names survive a round trip") {

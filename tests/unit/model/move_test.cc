@@ -36,7 +36,9 @@ struct World {
     return {inventory, inventory.services.at(manifest.service), occupancy};
   }
   Result<HostName> newHost(const Placed& placed) {
-    return findNewHost(input(), placed).map([](const HostChoice& one) { return one.placed.host; });
+    return findNewHost(input(), placed).transform([](const HostChoice& one) {
+      return one.placed.host;
+    });
   }
 };
 

@@ -1,6 +1,5 @@
 #include <doctest/doctest.h>
 
-#include "base/append.h"
 #include "model/config/master_service.h"
 #include "ops/advice/remedies.h"
 #include "ops/doctor/remedies_host.h"
@@ -64,7 +63,7 @@ class AlertWorld {
     Messages messages = turn();
     for (int i = 0; i < seconds; ++i) {
       now += Millis(1'000);
-      appendTo(messages, turn());
+      messages.append_range(turn());
     }
     return messages;
   }
@@ -337,7 +336,7 @@ TEST_CASE_FIXTURE(AlertWorld, "alerts: a flapping host keeps one alert open unti
   for (int i = 0; i < 20; ++i) {
     for (const HostState state : {HostState::kCutOff, HostState::kDown, HostState::kUp}) {
       cluster.setHostState("host3", state);
-      appendTo(messages, after(5));
+      messages.append_range(after(5));
     }
     if (i == 10) changeLeader();
   }
@@ -372,7 +371,7 @@ TEST_CASE_FIXTURE(AlertWorld, "alerts: an outage that comes and goes with crashe
   for (int i = 0; i < 6; ++i) {
     cluster.setState(
         "web", 1, i % 2 == 0 ? protocol::InstanceState::kBackoff : protocol::InstanceState::kReady);
-    appendTo(messages, after(20));
+    messages.append_range(after(20));
   }
   CHECK(messages == Messages{"problem"});
 }

@@ -529,7 +529,7 @@ TEST_CASE_FIXTURE(RunningApi, "Consul's API ignores case, and only it takes a to
 TEST_CASE("Consul's wait is a Go duration") {
   const auto wait = [](const std::string& text) {
     return parseConsulQuery("/?wait=" + text)
-        .map([](const auto& query) { return query.wait.count(); })
+        .transform([](const auto& query) { return query.wait.count(); })
         .value_or(-1);
   };
   CHECK(wait("1m30s") == 90'000);

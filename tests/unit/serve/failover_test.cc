@@ -26,7 +26,7 @@ void loseHost(World& world, int number) {
   mustRun(world, onRegisters([&](registry::Registers& registers) {
             return ops::markDown(registers, HostName(world.host(number).name), {},
                                  [] { return true; })
-                .map([](bool) {});
+                .transform([](bool) {});
           }));
 }
 
@@ -213,7 +213,7 @@ TEST_CASE("failover: a leader whose lease ends during the write leaves no host m
     mustRun(world, onRegisters([&](registry::Registers& registers) {
               return ops::markDown(registers, HostName("host3"), {},
                                    [&] { return checks++ < checks_that_pass; })
-                  .map([](bool) {});
+                  .transform([](bool) {});
             }));
     CHECK(world.keysBelow("down/").size() == (checks_that_pass == 2 ? 1 : 0));
   }

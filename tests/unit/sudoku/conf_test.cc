@@ -8,7 +8,7 @@ using namespace sudoku;
 
 TEST_CASE("an empty file gives the defaults") {
   const auto conf = parseSolverConf("", "f");
-  REQUIRE(conf.ok());
+  REQUIRE(conf.has_value());
   CHECK(conf.value().threads == 0);
   CHECK(conf.value().shutdown_grace == std::chrono::seconds(1));
 }
@@ -18,7 +18,7 @@ TEST_CASE("every key of the solver's file") {
       "# comment\n\n threads = 3\r\nmax_connections=7\nlog_level = debug\n"
       "motd = a = b # c\nshutdown_grace = 250ms\nidle_timeout = 2m",
       "f");
-  REQUIRE(conf.ok());
+  REQUIRE(conf.has_value());
   CHECK(conf.value().threads == 3);
   CHECK(conf.value().max_connections == 7);
   CHECK(conf.value().log_level == LogLevel::kDebug);
@@ -32,7 +32,7 @@ TEST_CASE("every error is reported with its line, all at once") {
       "threads = many\nthreads = 1\ncolour = red\nnonsense\nmax_connections = 0\n"
       "log_level = loud\nshutdown_grace = 5",
       "dir/solver.conf");
-  REQUIRE_FALSE(conf.ok());
+  REQUIRE_FALSE(conf.has_value());
   CHECK(conf.error() ==
         "dir/solver.conf:1: threads must be a number from 0 to 256\n"
         "dir/solver.conf:2: \"threads\" is given twice\n"
@@ -47,7 +47,7 @@ TEST_CASE("every error is reported with its line, all at once") {
 TEST_CASE("the web server's solvers, in order") {
   const auto conf =
       parseWebConf("solver = 10.0.0.1:80\nsolver = [::1]:81\nconnections_per_solver = 5\n", "f");
-  REQUIRE(conf.ok());
+  REQUIRE(conf.has_value());
   REQUIRE(conf.value().solvers.size() == 2);
   CHECK(conf.value().solvers[0].text() == "10.0.0.1:80");
   CHECK(conf.value().solvers[1].text() == "[::1]:81");
@@ -60,7 +60,7 @@ TEST_CASE("bad solvers") {
   CHECK(parseWebConf("solver = a:1", "f").error().find("not looked up") != std::string::npos);
   CHECK(parseWebConf("solver = 1.1.1.1:1\nsolver = 1.1.1.1:1", "f").error() ==
         "f:2: solver names 1.1.1.1:1 twice");
-  CHECK_FALSE(parseWebConf("solver = 1.1.1.1:65536", "f").ok());
+  CHECK_FALSE(parseWebConf("solver = 1.1.1.1:65536", "f").has_value());
 }
 
 TEST_CASE("a file that is not there") {

@@ -27,25 +27,25 @@ std::vector<std::string> split(LineSplitter* splitter) {
 
 TEST_CASE("requests with and without an id") {
   const auto plain = parseLineRequest(kPuzzle);
-  REQUIRE(plain.ok());
+  REQUIRE(plain.has_value());
   CHECK(plain.value().id.empty());
   CHECK(plain.value().puzzle == kPuzzle);
   const auto named = parseLineRequest("r/1:" + kPuzzle);
-  REQUIRE(named.ok());
+  REQUIRE(named.has_value());
   CHECK(named.value().id == "r/1");
-  CHECK(parseLineRequest(std::string(kMaxIdLength, 'x') + ":" + kPuzzle).ok());
+  CHECK(parseLineRequest(std::string(kMaxIdLength, 'x') + ":" + kPuzzle).has_value());
 }
 
 TEST_CASE("what is no request") {
-  CHECK_FALSE(parseLineRequest("").ok());
-  CHECK_FALSE(parseLineRequest(kPuzzle.substr(1)).ok());
-  CHECK_FALSE(parseLineRequest(kPuzzle + "0").ok());
-  CHECK_FALSE(parseLineRequest("." + kPuzzle.substr(1)).ok());
-  CHECK_FALSE(parseLineRequest(":" + kPuzzle).ok());
-  CHECK_FALSE(parseLineRequest("a b:" + kPuzzle).ok());
-  CHECK_FALSE(parseLineRequest("a:b:" + kPuzzle).ok());
-  CHECK_FALSE(parseLineRequest(std::string("a\0:", 3) + kPuzzle).ok());
-  CHECK_FALSE(parseLineRequest(std::string(kMaxIdLength + 1, 'x') + ":" + kPuzzle).ok());
+  CHECK_FALSE(parseLineRequest("").has_value());
+  CHECK_FALSE(parseLineRequest(kPuzzle.substr(1)).has_value());
+  CHECK_FALSE(parseLineRequest(kPuzzle + "0").has_value());
+  CHECK_FALSE(parseLineRequest("." + kPuzzle.substr(1)).has_value());
+  CHECK_FALSE(parseLineRequest(":" + kPuzzle).has_value());
+  CHECK_FALSE(parseLineRequest("a b:" + kPuzzle).has_value());
+  CHECK_FALSE(parseLineRequest("a:b:" + kPuzzle).has_value());
+  CHECK_FALSE(parseLineRequest(std::string("a\0:", 3) + kPuzzle).has_value());
+  CHECK_FALSE(parseLineRequest(std::string(kMaxIdLength + 1, 'x') + ":" + kPuzzle).has_value());
 }
 
 TEST_CASE("requests and replies survive the round trip") {
@@ -57,7 +57,7 @@ TEST_CASE("requests and replies survive the round trip") {
   CHECK(parseLineReply("7:NoSolution").value().kind == LineReply::Kind::kNoSolution);
   CHECK(parseLineReply("7:" + kPuzzle).value().digits == kPuzzle);
   CHECK(parseLineReply("Bad Request!").value().kind == LineReply::Kind::kBadRequest);
-  CHECK_FALSE(parseLineReply("7:Whatever").ok());
+  CHECK_FALSE(parseLineReply("7:Whatever").has_value());
 }
 
 TEST_CASE("many lines in one packet, and one line in many") {

@@ -39,7 +39,7 @@ TEST_CASE("addresses") {
   for (const char* bad : {"", ":", "1.2.3.4", "1.2.3.4:", "1.2.3.4:0", "1.2.3.4:x", "1.2.3:4",
                           "name:80", "[]:80", "[1:80"}) {
     CAPTURE(bad);
-    CHECK_FALSE(parseHostPort(bad).ok());
+    CHECK_FALSE(parseHostPort(bad).has_value());
   }
 }
 
@@ -63,7 +63,7 @@ TEST_CASE("the answer of /solve survives the round trip") {
 TEST_CASE("options in both ways of writing") {
   const std::vector<OptionSpec> specs{{"--port", "N", ""}, {"--help", "", ""}};
   const auto options = parseOptions(specs, {"--port", "1", "--help"});
-  REQUIRE(options.ok());
+  REQUIRE(options.has_value());
   CHECK(options.value().get("--port") == "1");
   CHECK(options.value().has("--help"));
   CHECK(parseOptions(specs, {"--port=2"}).value().get("--port") == "2");

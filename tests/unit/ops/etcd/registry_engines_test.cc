@@ -176,7 +176,7 @@ void checkFailover(Engines& engines, bool in_etcd, const std::function<void()>& 
       const auto read = mine % 2 == 0
                             ? registers->read("counter")
                             : registers->readAll({.keys = {"counter"}, .prefixes = {"batch/1"}})
-                                  .map([](auto values) { return values.at("counter"); });
+                                  .transform([](auto values) { return values.at("counter"); });
       const auto reply = read.and_then([&](const auto& now) {
         return registers->write("counter", now.revision, {std::to_string(now.revision + 1)});
       });

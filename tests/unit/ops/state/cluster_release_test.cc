@@ -13,7 +13,7 @@ Result<void> changeThroughGate(registry::Registers& registers, bool is_upgrade =
   ReleaseGate gate(registers, is_upgrade);
   CCTL_CHECK(readAllDesired(gate));
   return updateDesired(gate, ServiceName("web"), [](Desired& one) { one.version += "1"; })
-      .map([](const Desired&) {});
+      .transform([](const Desired&) {});
 }
 
 TEST_CASE("cluster release: a new cluster gets this one") {
