@@ -82,6 +82,12 @@ class InstallTest(unittest.TestCase):
         self.run_("cc", "-std=c99", "-Wall", "-Wextra", "-pedantic", "-Werror", self.put("main.c", C), *flags, "-o", program)
         self.assertEqual(self.run_(program), "/nonexistent/run/naming.sock: No such file or directory\n")
 
+    def test_a_cxx_program_by_the_older_compiler_of_debian(self):
+        program = os.path.join(self.dir, "user")
+        self.run_("/usr/bin/g++", "-std=c++17", f"-I{self.prefix}/include", self.put("main.cc", CXX),
+                  self.find("libclusterctl-naming.a"), "-pthread", "-static-libstdc++", "-o", program)
+        self.run_(program)
+
     def test_a_shared_library_of_a_c_project_by_find_package(self):
         self.put("main.c", C)
         self.put("CMakeLists.txt", C_CMAKE)

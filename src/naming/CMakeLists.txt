@@ -1,7 +1,8 @@
 # What service authors link: a static library of its own, without anything of the rest.
 find_package(Threads REQUIRED)
 add_library(clusterctl_naming STATIC
-  balancer.cc balancer_c.cc decode.cc json_cursor.cc naming.cc naming_c.cc naming_thread.cc ready.cc)
+  balancer.cc balancer_c.cc decode.cc json_cursor.cc naming.cc naming_c.cc naming_thread.cc ready.cc
+  string_instance.cc)
 set_target_properties(clusterctl_naming PROPERTIES OUTPUT_NAME clusterctl-naming EXPORT_NAME naming)
 # Users link it with other compilers, and into shared libraries. POSITION_INDEPENDENT_CODE would come before the
 # project's -fPIE, and lose.
