@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <cctype>
 #include <charconv>
+#include <memory>
 
 namespace cctl {
 namespace {
@@ -24,9 +25,10 @@ bool isHostCharacter(char c) {
 template <typename Number>
 std::optional<Number> wholeNumber(std::string_view text, int base) {
   Number number = 0;
-  const char* end = text.data() + text.size();
-  const auto parsed = std::from_chars(text.data(), end, number, base);
-  return parsed.ec == std::errc() && parsed.ptr == end ? std::optional(number) : std::nullopt;
+  const auto parsed = std::from_chars(text.data(), text.data() + text.size(), number, base);
+  return parsed.ec == std::errc() && parsed.ptr == std::to_address(text.end())
+             ? std::optional(number)
+             : std::nullopt;
 }
 
 }  // namespace

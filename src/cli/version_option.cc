@@ -11,7 +11,7 @@ namespace {
 // Removes the option and its value, and returns that.
 std::string takeVersion(std::vector<std::string>& arguments,
                         std::vector<std::string>::iterator option) {
-  const std::string word = *option;
+  const std::string word = std::move(*option);
   const auto next = arguments.erase(option);
   if (word != "--version") return word.substr(word.find('=') + 1);
   if (next == arguments.end() || next->starts_with('-')) return "VERSION";

@@ -35,7 +35,7 @@ Result<TlsContext> newTlsContext(const SSL_METHOD* method, const TlsFiles& files
   // OpenSSL is linked statically, so the system's configuration may be for another version.
   OPENSSL_init_ssl(OPENSSL_INIT_NO_LOAD_CONFIG, nullptr);
   ERR_clear_error();
-  const TlsContext context(SSL_CTX_new(method), SSL_CTX_free);
+  TlsContext context(SSL_CTX_new(method), SSL_CTX_free);
   if (!context) return fail(Code::kError, "cannot set up TLS: {}", tlsProblem());
   SSL_CTX_set_min_proto_version(context.get(), TLS1_2_VERSION);
   SSL_CTX_set_options(context.get(), SSL_OP_NO_RENEGOTIATION);

@@ -15,12 +15,6 @@ add_executable(clusterctl-shim main.cc)
 target_link_libraries(clusterctl-shim PRIVATE layer_shim)
 if(NOT CLUSTERCTL_SANITIZE)
   target_link_options(clusterctl-shim PRIVATE -static-pie -Wl,--build-id=none)
-  # A libstdc++ that was built for an old glibc refers to these only weakly, so a static link would omit them.
-  foreach(FUNCTION cond_broadcast cond_destroy cond_signal cond_wait create detach getspecific join key_create key_delete
-                   mutex_lock mutex_unlock once rwlock_rdlock rwlock_unlock rwlock_wrlock setspecific)
-    target_link_options(clusterctl-shim PRIVATE LINKER:--require-defined=pthread_${FUNCTION})
-  endforeach()
-  target_link_options(clusterctl-shim PRIVATE LINKER:--require-defined=sched_yield)
   # Packed relocations save 100 KB of memory. They need glibc 2.36, which introduced DT_RELR.
   include(CheckLinkerFlag)
   include(CheckSymbolExists)

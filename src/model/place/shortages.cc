@@ -52,7 +52,7 @@ class ReliefFinder {
       without_room_.insert(service);
       return std::nullopt;
     }
-    const Move move{placed->instance, placed->host, choice->placed.host};
+    Move move{placed->instance, placed->host, choice->placed.host};
     occupancy_.move(move);
     return move;
   }

@@ -59,7 +59,7 @@ Result<std::string> configuredImageUser(const ReadImageFile& read) {
 Result<std::string> userInImage(const ReadImageFile& read, const std::string& of_manifest) {
   CCTL_TRY(const std::string account,
            of_manifest.empty() ? configuredImageUser(read) : Result<std::string>(of_manifest));
-  const std::string name = account.substr(0, account.find(':'));
+  std::string name = account.substr(0, account.find(':'));
   if (name.empty() || name == "root") return "0";
   if (parseAccountId(name)) return name;
   const std::string passwd =

@@ -210,7 +210,7 @@ Result<Placement> withoutSurplus(Placer& p, const Desired& desired, const NewPla
   for (const Placed& one : instancesNotIn(usual.before, usual.after))
     rules.preferred.insert(one.instance.index);
   CCTL_TRY(const Placement surplus, chooseSurplus(snapshot, rules));
-  const Placement staying = instancesNotIn(usual.before, surplus);
+  Placement staying = instancesNotIn(usual.before, surplus);
   if (const std::string text = crowdingAfter(usual.before, staying);
       !text.empty() && rules.must_leave.empty())
     p.operation.warnOnce(p.wanted.service.str(), text);

@@ -231,7 +231,7 @@ Result<Move> planMove(Operation& operation, Occupancy& occupancy, const Manifest
     if (!choice) return fail(choice.error());
     reportChoice(operation, *choice);
   }
-  const Move move{placed.instance, placed.host, to ? *to : choice->placed.host};
+  Move move{placed.instance, placed.host, to ? *to : choice->placed.host};
   occupancy.move(move);
   return move;
 }

@@ -42,7 +42,7 @@ Error noGatewayReply(const std::string& endpoint, const http::Response& response
 }
 
 Result<Json> decodeGatewayReply(const std::string& endpoint, const http::Response& response) {
-  const Json body = parseJson(response.body).value_or(Json());
+  Json body = parseJson(response.body).value_or(Json());
   if (response.status == 200 && etcdField(body, "header").is_object()) return body;
   const Json& code = etcdField(body, "code");
   if (!code.is_number_integer()) return fail(noGatewayReply(endpoint, response));

@@ -179,7 +179,7 @@ EtcdRegisters::EtcdRegisters(EtcdOptions options, FirstIncarnation first_incarna
 
 // Decodes and remembers the config that a transaction has read.
 Result<EtcdConfig> EtcdRegisters::accept(const Json& reply) {
-  CCTL_TRY(const EtcdConfig config, decodeEtcdConfig(firstPair(rangeReply(reply, kConfigPart))));
+  CCTL_TRY(EtcdConfig config, decodeEtcdConfig(firstPair(rangeReply(reply, kConfigPart))));
   const std::lock_guard lock(mutex_);
   // A later migration passes through the same state, but copies other data.
   if (serves_ != EtcdState::kActive && config_ && config_->mod_revision != config.mod_revision)
@@ -201,7 +201,7 @@ Result<EtcdConfig> EtcdRegisters::swapConfig(const EtcdConfig& next) {
         {{"request_delete_range", etcdRange(etcdKeyOf(client_.options().settings, ""))}});
   const Json unchanged = isEqualOp(config_key_, "MOD", "mod_revision", next.mod_revision);
   CCTL_CHECK(client_.call(kTxnPath, {{"compare", Json::array({unchanged})}, {"success", changes}}));
-  CCTL_TRY(const EtcdConfig now, readConfig());
+  CCTL_TRY(EtcdConfig now, readConfig());
   if (encodeEtcdConfig(now) == encodeEtcdConfig(next)) return now;
   return fail(Code::kConflict,
               "another command changed the state of the registry in etcd; run this one again");

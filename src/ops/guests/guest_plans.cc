@@ -11,7 +11,7 @@ std::optional<Placed> dataChangedBy(const Planned& planned) {
   if (intent.handovers.contains(id)) return Placed{id, intent.handovers.at(id).from};
   const Placement started = itemsOf<StartStep>(planned.plan);
   for (const ObservedInstance& one : planned.snapshot.compared)
-    if (const Placed where{one.id, one.host};
+    if (Placed where{one.id, one.host};
         one.id == id && changesUser(one) && std::ranges::count(started, where) > 0)
       return where;
   return std::nullopt;

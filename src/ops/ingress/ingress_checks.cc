@@ -90,7 +90,8 @@ std::string outdatedProxyVersion(std::string_view output) {
   const std::string_view version = output.substr(0, output.find_first_not_of("0123456789."));
   std::pair numbers{0, 0};
   const char* end = version.data() + version.size();
-  const char* dot = std::from_chars(version.data(), end, numbers.first).ptr;
+  const char* dot =
+      std::from_chars(version.data(), version.data() + version.size(), numbers.first).ptr;
   if (dot != end) std::from_chars(dot + 1, end, numbers.second);
   return numbers < kOldestProxy ? std::string(version) : "";
 }

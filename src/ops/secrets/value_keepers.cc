@@ -225,7 +225,7 @@ Result<HostErrors> addKeepers(Operation& operation, const ValueUpdate& update) {
   if (update.values.empty() && neededSecrets(*setting.inventory, *setting.manifest).empty())
     return HostErrors();
   CCTL_TRY(Keepers keepers, openKeepers(operation, setting.manifest->service));
-  CCTL_TRY(const HostErrors errors, setWorking(operation, update));
+  CCTL_TRY(HostErrors errors, setWorking(operation, update));
   for (const HostName& host : update.keepers)
     if (!errors.contains(host)) keepers.insert(host);
   CCTL_CHECK(writeSecretHosts(operation.registers, setting.manifest->service, keepers));

@@ -43,7 +43,7 @@ Result<void> requireLoaded(const ClusterSnapshot& snapshot) {
 }
 
 Result<ServiceName> Call::knownService(const std::string& name) const {
-  const ServiceName service(name);
+  ServiceName service(name);
   const ClusterModel& model = api.cluster.model();
   if (model.service(service) || model.inventory()->findService(service) ||
       api.summaries.current()->services.contains(service))

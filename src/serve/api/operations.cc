@@ -277,7 +277,7 @@ Operations::~Operations() {
 
 Result<std::optional<std::string>> Operations::start(ActionRequest request) {
   const std::lock_guard one_start(starting_);
-  const std::string id = idOfRequest(request, owner_);
+  std::string id = idOfRequest(request, owner_);
   const auto has_ended = [](const auto& operation) { return operation->hasEnded(); };
   const auto ended = static_cast<size_t>(std::ranges::count_if(all_, has_ended));
   std::optional<std::string> earlier;

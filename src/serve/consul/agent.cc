@@ -244,7 +244,7 @@ Result<http::Response> ConsulAgent::read(const Path& path, const http::Request& 
 
 Result<http::Response> ConsulAgent::write(const Path& path, const http::Request& request,
                                           const CancelToken& gone) {
-  const http::Response done = agentResponse(200, "");
+  http::Response done = agentResponse(200, "");
   if (path == Path{"agent", "service", "register"}) {
     CCTL_CHECK(registerService(request.body, gone));
     return done;

@@ -15,7 +15,7 @@ Result<std::shared_ptr<const Manifest>> DeployedManifests::load(const ServiceNam
   CCTL_TRY(
       std::optional<Spec> spec,
       ops::fetchSpecIfEdited(*operation, service, Version(desired.version), desired.spec_digest));
-  const auto manifest = std::make_shared<const Manifest>(
+  auto manifest = std::make_shared<const Manifest>(
       spec ? spec->manifest : *operation->inventory().findService(service));
   lock.lock();
   entries_[service] = {desired.spec_digest, manifest};

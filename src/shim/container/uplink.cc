@@ -34,7 +34,7 @@ int uplinkMtu() {
 Result<std::string> reserveAddress(uint32_t range, const std::string& veth) {
   const uint32_t first = crc32c(veth);
   for (uint32_t i = 0; i < kNatAddresses; ++i) {
-    const std::string address = ipv4Text(range + (first + i) % kNatAddresses);
+    std::string address = ipv4Text(range + (first + i) % kNatAddresses);
     CCTL_TRY(const bool is_new, addNewRoute({.destination = address, .interface = veth}));
     if (is_new) return address;
   }
@@ -67,7 +67,7 @@ Result<void> configureInnerEnd(const std::string& address) {
 
 Result<NatState> workingNat() {
   if (std::optional<NatState> state = readNatState(); state && isNatIntact(*state)) return *state;
-  CCTL_TRY(const NatState state, setUpNat());
+  CCTL_TRY(NatState state, setUpNat());
   if (state.problem.empty()) return state;
   return fail(Code::kFailed, "this host cannot do NAT: {}", state.problem);
 }

@@ -1,6 +1,7 @@
 #include "shim/decide/backup_rules.h"
 
 #include <algorithm>
+#include <functional>
 #include <set>
 #include "shim/decide/job_plan.h"
 

@@ -31,7 +31,7 @@ std::string rawBytes(const T& value) {
 template <typename T>
 T fromRawBytes(std::string_view bytes) {
   T value{};
-  std::memcpy(&value, bytes.data(), std::min(bytes.size(), sizeof value));
+  bytes.copy(reinterpret_cast<char*>(&value), sizeof value);
   return value;
 }
 

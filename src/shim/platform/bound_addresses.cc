@@ -19,7 +19,7 @@ std::optional<std::string> findBoundAddress(const protocol::GenerationSpec& spec
     return std::ranges::count_if(spec.ports,
                                  [&](const auto& port) { return open.contains(port.second); });
   };
-  const std::string rendered = protocol::renderedAddress(spec);
+  std::string rendered = protocol::renderedAddress(spec);
   if (count_at(rendered) > count_at("0.0.0.0")) return rendered;
   if (count_at("127.0.0.1") > 0) return "";
   return std::nullopt;

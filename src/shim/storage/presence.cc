@@ -97,7 +97,7 @@ Result<std::string> checkStorage(const std::string& root, const GenerationSpec& 
   CCTL_CHECK(finishSwap(root, ref));
   const StorageRecord before = readStorageRecord(root, ref);
   const StoragePlaces found = surveyPlaces(root, before.places, placesOfSpec(root, spec));
-  const std::string absent = compareStorage(before.places, found, spec.stateful).absent;
+  std::string absent = compareStorage(before.places, found, spec.stateful).absent;
   if (spec.stateful && !absent.empty()) return absent;
   const bool is_emptied = !before.backup.filled.empty() &&
                           !emptiedVolumes(before.backup, examineVolumes(root, spec).empty).empty();

@@ -38,6 +38,7 @@ int httpStatusOf(std::string_view line) {
 
 // Removes `prefix` and any following blanks from `text`, ignoring case.
 bool skipHttpToken(std::string_view& text, std::string_view prefix) {
+  // NOLINTNEXTLINE(bugprone-suspicious-stringview-data-usage): the call has the length
   if (text.size() < prefix.size() || ::strncasecmp(text.data(), prefix.data(), prefix.size()) != 0)
     return false;
   text.remove_prefix(std::min(text.find_first_not_of(" \t", prefix.size()), text.size()));
