@@ -16,7 +16,7 @@ import cross
 import naming_jar
 import notices
 from commands import TOP, PackagingError, output_of, run
-from system import needed_glibc, versioned
+from system import gcc_source, needed_glibc, versioned
 
 DOC_DIR = "share/doc/clusterctl"
 
@@ -111,11 +111,13 @@ def write_tarball(prefix: Path, release: Release, out: Path) -> Path:
 
 def source_of(package: str, program: Program) -> str:
     """The source package and version of a library in the program."""
+    if package == "libstdc++6":
+        return gcc_source(cross.COMPILER if program.is_cross else "g++")
     query: tuple[str, str | Path] = ("dpkg-query", versioned(package))
     if program.is_cross and package in cross.LIBRARIES:
         query = ("dpkg-deb", cross.unpacked_packages()[versioned(package)])
-    elif program.is_cross and package in cross.RUNTIME_LIBRARIES:
-        query = ("dpkg-query", f"{versioned(package)}-arm64-cross")
+    elif program.is_cross and package == "libc6-dev":
+        query = ("dpkg-query", "libc6-dev-arm64-cross")
     tool, subject = query
     # A package that is installed for several architectures has a line for each.
     return output_of(tool, "--show", "--showformat=${source:Package} (= ${source:Version})\n", subject).splitlines()[0]

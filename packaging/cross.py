@@ -9,18 +9,17 @@ from system import versioned
 
 TRIPLET = "aarch64-linux-gnu"
 STRIP = f"{TRIPLET}-strip"
-NO_COMPILER = f"the cross compiler is missing; run: sudo apt-get install --no-install-recommends g++-{TRIPLET}"
+COMPILER = f"{TRIPLET}-g++"
+NO_COMPILER = f"the cross compiler {COMPILER} is missing; run: sudo tools/install_toolchain aarch64"
 # The packages in which CMake looks for files of the target's architecture.
 LIBRARIES = ("libssl-dev", "zlib1g-dev", "libzstd-dev", "libyaml-cpp-dev", "libfmt-dev", "libssh-dev",
              "libarchive-dev", "libbz2-dev", "liblzma-dev", "nettle-dev", "libboost-dev")
-# These come with the cross compiler, as NAME-arm64-cross.
-RUNTIME_LIBRARIES = ("libc6-dev", "libstdc++-dev")
 WORK = TOP / "build/aarch64"
 SYSROOT = WORK / "sysroot"
 
 
 def has_compiler() -> bool:
-    return shutil.which(f"{TRIPLET}-g++") is not None
+    return shutil.which(COMPILER) is not None
 
 
 def unpacked_packages() -> dict[str, Path]:
@@ -49,7 +48,7 @@ def configure() -> Path:
     settings = {
         "CMAKE_BUILD_TYPE": "Release", "BUILD_TESTING": "OFF",
         "CMAKE_SYSTEM_NAME": "Linux", "CMAKE_SYSTEM_PROCESSOR": "aarch64",
-        "CMAKE_C_COMPILER": f"{TRIPLET}-gcc", "CMAKE_CXX_COMPILER": f"{TRIPLET}-g++", "GNU_STRIP": shutil.which(STRIP),
+        "CMAKE_C_COMPILER": f"{TRIPLET}-gcc", "CMAKE_CXX_COMPILER": COMPILER, "GNU_STRIP": shutil.which(STRIP),
         "CMAKE_PREFIX_PATH": usr, "OPENSSL_USE_STATIC_LIBS": "ON",
         # OpenSSL's headers for this CPU. Header-only libraries come from the build machine.
         # -Wno-psabi drops notes about linking with code from GCC 9.

@@ -10,9 +10,13 @@ def versioned(package: str) -> str:
     """The package that has the library's files on this system, such as libboost1.83-dev for libboost-dev."""
     if package == "libboost-dev":
         return output_of("dpkg-query", "--search", "/usr/include/boost/version.hpp").split(":")[0]
-    if package == "libstdc++-dev":
-        return f"libstdc++-{output_of('g++', '-dumpversion')}-dev"
     return package
+
+
+def gcc_source(compiler: str) -> str:
+    """The source and version of the compiler's runtime libraries. The compiler need not be Debian's."""
+    version = output_of(compiler, "-dumpfullversion")
+    return f"gcc-{version.split('.')[0]} (= {version})"
 
 
 def needed_glibc(program: Path) -> str:

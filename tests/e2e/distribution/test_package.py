@@ -55,6 +55,7 @@ class PackageTest(unittest.TestCase):
         libraries = output_of("dpkg-deb", "--field", self.deb, "Static-Built-Using")
         for library in "libssh", "openssl":
             self.assertIn(f"{library} (= {about[library]}", libraries)
+        self.assertIn(f"(= {output_of('g++', '-dumpfullversion').strip()})", libraries)
         for line in output_of("dpkg-deb", "--contents", self.deb).splitlines():
             self.assertRegex(line, r"^[-d]rw.r-.r-. root/root ")
 
@@ -139,7 +140,7 @@ class PackageTest(unittest.TestCase):
 
 
 @unittest.skipUnless(shutil.which("aarch64-linux-gnu-g++") and shutil.which("qemu-aarch64"),
-                     "needs g++-aarch64-linux-gnu and qemu-user")
+                     "needs qemu-user, and the cross compiler from conda-forge: tools/install_toolchain aarch64")
 class Aarch64Test(unittest.TestCase):
     """The arm64 packages take a whole cross build, so tests/vm/arm64.py tests them."""
 
