@@ -13,7 +13,7 @@ from build_time import BYTES_PER_SECOND, Unit, forecast  # noqa: E402
 
 MINUTE = 59 * BYTES_PER_SECOND
 PROJECT = """
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(sample C)
 set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
 file(GLOB SOURCES CONFIGURE_DEPENDS large*.c)

@@ -155,7 +155,7 @@ class RunnerTest(unittest.TestCase):
 
     def test_a_pattern_builds_only_what_it_needs_and_a_broken_build_fails_its_tests(self):
         (self.dir / "CMakeLists.txt").write_text(textwrap.dedent("""
-            cmake_minimum_required(VERSION 3.25)
+            cmake_minimum_required(VERSION 4.4)
             project(sample NONE)
             enable_testing()
             add_custom_command(OUTPUT good COMMAND cp /bin/true good)
@@ -186,7 +186,7 @@ class RunnerTest(unittest.TestCase):
                 def test_one(self): pass
                 def test_two(self): pass
             """)
-        (self.dir / "main/CTestTestfile.cmake").write_text("add_test(few_seeds true)\n")
+        (self.dir / "main/CTestTestfile.cmake").write_text('add_test("few_seeds" true)\n')
         self.assertEqual((part("quick"), part("rest")), (["seeds"], ["one", "two", "seeds"]))
         (self.dir / "quick.txt").write_text("test_two\n")
         self.assertEqual((part("quick"), part("rest")), (["two", "seeds"], ["one", "seeds"]))
@@ -197,14 +197,14 @@ class RunnerTest(unittest.TestCase):
             self.assertIn("quick.txt: no test matches 'test_renamed'", self.run_tests("--part", "quick", status=64))
 
     def test_new_costs_keep_those_of_another_build(self):
-        (self.dir / "main/CTestTestfile.cmake").write_text("add_test(new true)\n")
+        (self.dir / "main/CTestTestfile.cmake").write_text('add_test("new" true)\n')
         (self.dir / "costs.tsv").write_text("main/gone\t1\t1\nside/unit\t1\t1\n")
         self.run_tests(status=0)
         self.run_tests("--update-costs", status=0)
         self.assertEqual(list(schedule.read_costs(self.dir / "costs.tsv")), ["main/new", "side/unit"])
 
     def test_the_output_of_a_failed_ctest_test_ends_with_its_own_error(self):
-        (self.dir / "main/CTestTestfile.cmake").write_text('add_test(bad sh -c "echo wrong answer; exit 1")\n')
+        (self.dir / "main/CTestTestfile.cmake").write_text('add_test("bad" sh -c "echo wrong answer; exit 1")\n')
         lines = self.run_tests(status=1, last_line="0 passed, 1 failed").splitlines()
         self.assertIn("wrong answer", lines[-4:])
 

@@ -73,8 +73,8 @@ def _ctest_folder(build: Path, folder: Path, unit_only: bool) -> Iterable[Test]:
     # `ctest --show-only` omits the command of a program that is not built yet, so read ctest's own input.
     listing = folder / "CTestTestfile.cmake"
     text = listing.read_text() if listing.exists() else ""
-    for name, arguments in re.findall(r"^add_test\((?:\[=\[)?([^\s\]]+)\S* (.*)\)$", text, re.M):
-        labelled = rf'^set_tests_properties\((?:\[=\[)?{re.escape(name)}[\] ].*LABELS "[^"]*\bunit\b'
+    for name, arguments in re.findall(r'^add_test\("([^"]+)" (.*)\)$', text, re.M):
+        labelled = rf'^set_tests_properties\("{re.escape(name)}" .*LABELS "[^"]*\bunit\b'
         if unit_only and not re.search(labelled, text, re.M):
             continue
         paths = [Path(one).resolve() for one in re.findall(r'"(/[^"]+)"', arguments)]
