@@ -3,5 +3,5 @@
 #include <string>
 
 #if _GLIBCXX_RELEASE >= 13
-template void std::string::_M_replace_cold(char*, size_t, const char*, size_t, size_t);
+template void std::basic_string<char>::_M_replace_cold(char*, size_t, const char*, size_t, size_t);
 #endif
