@@ -2,6 +2,7 @@
 and by find_package. BUILD_DIR names the build directory."""
 
 import os
+import re
 import shutil
 import subprocess
 import tempfile
@@ -82,11 +83,16 @@ class InstallTest(unittest.TestCase):
         self.run_("cc", "-std=c99", "-Wall", "-Wextra", "-pedantic", "-Werror", self.put("main.c", C), *flags, "-o", program)
         self.assertEqual(self.run_(program), "/nonexistent/run/naming.sock: No such file or directory\n")
 
-    def test_a_cxx_program_by_the_older_compiler_of_debian(self):
+    def test_the_library_needs_no_newer_libstdcxx_than_that_of_gcc_11(self):
+        with open(os.path.join(BUILD_DIR, "CMakeCache.txt"), encoding="utf-8") as cache:
+            if "CMAKE_BUILD_TYPE:STRING=Release" not in cache.read():
+                self.skipTest("only the optimized library is shipped")
         program = os.path.join(self.dir, "user")
-        self.run_("/usr/bin/g++", "-std=c++17", f"-I{self.prefix}/include", self.put("main.cc", CXX),
-                  self.find("libclusterctl-naming.a"), "-pthread", "-static-libstdc++", "-o", program)
-        self.run_(program)
+        self.run_("cc", f"-I{self.prefix}/include", self.put("main.c", C), "-Wl,--whole-archive",
+                  self.find("libclusterctl-naming.a"), "-Wl,--no-whole-archive", "-lstdc++", "-lm", "-o", program)
+        needed = self.run_("readelf", "--version-info", program)
+        for family, newest in ("GLIBCXX_3.4", 29), ("CXXABI_1.3", 13):
+            self.assertLessEqual(max(map(int, re.findall(rf"{family}\.(\d+)", needed))), newest, needed)
 
     def test_a_shared_library_of_a_c_project_by_find_package(self):
         self.put("main.c", C)

@@ -2,7 +2,7 @@
 find_package(Threads REQUIRED)
 add_library(clusterctl_naming STATIC
   balancer.cc balancer_c.cc decode.cc json_cursor.cc naming.cc naming_c.cc naming_thread.cc ready.cc
-  string_instance.cc)
+  older_libstdcxx.cc)
 set_target_properties(clusterctl_naming PROPERTIES OUTPUT_NAME clusterctl-naming EXPORT_NAME naming)
 # Users link it with other compilers, and into shared libraries. POSITION_INDEPENDENT_CODE would come before the
 # project's -fPIE, and lose.
