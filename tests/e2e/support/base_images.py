@@ -36,13 +36,12 @@ class BaseImages:
     def installed(self, name, *patterns):
         """A layer with these paths below /usr, and the libraries of the extensions in them."""
         tops = [path for pattern in patterns for path in Path("/usr").glob(pattern)]
-        needed = subprocess.run(["ldd", *(path for top in tops for path in top.rglob("*.so"))], capture_output=True,
-                                text=True).stdout
+        needed = images.libraries(*(path for top in tops for path in top.rglob("*.so")))
         with tarfile.open(self.home / f"{name}.tar", "w") as archive:
             for top in tops:
                 archive.add(top, filter=lambda one: None if UNUSED.search(one.name) else one)
-            for library in set(re.findall(r"=> (/\S+)", needed)):
-                archive.add(Path(library).resolve(), library)
+            for name_in_image, library in needed.items():
+                archive.add(Path(library).resolve(), name_in_image)
         return archive.name
 
     def add_ruby(self):

@@ -47,12 +47,18 @@ def layer(*entries):
     return output.getvalue()
 
 
+def libraries(*paths):
+    """What these programs load, by its path in an image. An image has no ld.so.conf for other directories than /lib."""
+    listing = subprocess.run(["ldd", *paths], capture_output=True, text=True).stdout
+    return {path if path.startswith(("/lib", "/usr/lib")) else f"/usr/lib/{Path(path).name}": path
+            for path in re.findall(r"(/\S+) \(", listing)}
+
+
 @functools.cache
 def programs(*names):
     """A layer with these programs and their libraries."""
-    paths = {f"/usr/bin/{name}": shutil.which(name, path="/usr/sbin:/usr/bin") for name in names}
-    libraries = subprocess.run(["ldd", *paths.values()], capture_output=True, text=True).stdout
-    paths.update({path: path for path in re.findall(r"(/\S+) \(", libraries)})
+    paths = {f"/usr/bin/{name}": shutil.which(name, path="/usr/sbin:/usr/bin:/usr/local/bin") for name in names}
+    paths.update(libraries(*paths.values()))
     return layer(*(file(name, Path(path).read_bytes(), 0o755) for name, path in paths.items()))
 
 
