@@ -20,7 +20,8 @@ class DependenciesTest(unittest.TestCase):
         for name in "dev", "tools/packages.sh", "tests/testbed/packages.txt":
             shutil.copy(TOP / name, self.work / name)
         real = {name: f'exec {shutil.which(name)} "$@"' for name in ("cat", "dirname", "grep", "mkdir", "nproc", "tr")}
-        for name, script in {**real, "id": "echo 1000", "ninja": "", "cmake": 'echo "cmake $*"', **scripts}.items():
+        tools = {"id": "echo 1000", "g++": "", "ninja": "", "cmake": 'echo "cmake $*"'}
+        for name, script in {**real, **tools, **scripts}.items():
             path = self.work / "bin" / name.replace("_", "-")
             path.write_text(f"#!/bin/sh\n{script}\n")
             path.chmod(0o755)
@@ -66,11 +67,26 @@ class DependenciesTest(unittest.TestCase):
         for name in "Boost 1.81", "libfmt-dev", "libssh.a", "libzstd.a", "doctest-dev":
             self.assertIn(name, done.stderr)
 
+    def test_an_old_compiler_is_refused_with_the_needed_version(self):
+        for name, old, needed in ("GNU", "12.2.0", 16), ("Clang", "14.0.6", 22):
+            done = subprocess.run(["cmake", f"-DCMAKE_CXX_COMPILER_ID={name}", f"-DCMAKE_CXX_COMPILER_VERSION={old}",
+                                   "-P", TOP / "cmake/compiler.cmake"], capture_output=True, text=True)
+            self.assertEqual(done.returncode, 1)
+            self.assertIn(f"needs {name} {needed} or newer", done.stderr)
+
+    def test_an_old_node_is_passed_over(self):
+        (self.work / "node").write_text("#!/bin/sh\necho 18.19.0\n")
+        (self.work / "node").chmod(0o755)
+        done = subprocess.run(["cmake", "-S", TOP, "-B", self.work / "build", "-G", "Ninja", "-DBUILD_TESTING=OFF",
+                               f"-DCMAKE_PROGRAM_PATH={self.work}"], capture_output=True, text=True)
+        self.assertIn(f"NODE:FILEPATH={shutil.which('node')}\n", (self.work / "build/CMakeCache.txt").read_text(),
+                      done.stderr)
+
     def test_a_newer_compiler_fails_on_warnings_only_in_ci(self):
         script = self.work / "flags.cmake"
         script.write_text('macro(add_compile_options)\nmessage("${ARGV}")\nendmacro()\n'
                           f'macro(add_link_options)\nendmacro()\ninclude("{TOP}/cmake/warnings.cmake")\n')
-        for version, forced, fails in ("12.2.0", "", True), ("14.2.0", "", False), ("14.2.0", "1", True):
+        for version, forced, fails in ("16.2.0", "", True), ("17.1.0", "", False), ("17.1.0", "1", True):
             done = subprocess.run([shutil.which("cmake"), "-DCMAKE_CXX_COMPILER_ID=GNU",
                                    f"-DCMAKE_CXX_COMPILER_VERSION={version}", "-P", script],
                                   env={"CLUSTERCTL_WERROR": forced}, capture_output=True, text=True, check=True)
