@@ -47,7 +47,7 @@ def configure() -> Path:
     usr, tree = SYSROOT / "usr", WORK / "cmake"
     settings = {
         "CMAKE_BUILD_TYPE": "Release", "BUILD_TESTING": "OFF",
-        "CMAKE_SYSTEM_NAME": "Linux", "CMAKE_SYSTEM_PROCESSOR": "aarch64",
+        "CMAKE_SYSTEM_NAME": "Linux", "CMAKE_SYSTEM_PROCESSOR": "aarch64", "CMAKE_LIBRARY_ARCHITECTURE": TRIPLET,
         "CMAKE_C_COMPILER": f"{TRIPLET}-gcc", "CMAKE_CXX_COMPILER": COMPILER, "GNU_STRIP": shutil.which(STRIP),
         "CMAKE_PREFIX_PATH": usr, "OPENSSL_USE_STATIC_LIBS": "ON",
         # OpenSSL's headers for this CPU. Header-only libraries come from the build machine.
