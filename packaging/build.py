@@ -159,11 +159,7 @@ def wants_aarch64(options: argparse.Namespace, architecture: str) -> bool:
         raise PackagingError(f"--aarch64 needs an amd64 machine, and this one is {architecture}; omit the option")
     if options.aarch64 is not None:
         return bool(options.aarch64)
-    if options.build or architecture != "amd64":
-        return False
-    if not cross.has_compiler():
-        print(f"warning: skipping the arm64 packages and the aarch64 shim: {cross.NO_COMPILER}", file=sys.stderr)
-    return cross.has_compiler()
+    return not options.build and architecture == "amd64"
 
 
 def native_build(given: Path | None) -> Path:
@@ -186,24 +182,25 @@ def link_with_both_shims(build: Path, other_build: Path) -> Path:
     return build / "package/clusterctl"
 
 
-def build_programs(options: argparse.Namespace, build: Path) -> list[Program]:
-    architecture = output_of("dpkg", "--print-architecture")
-    if not wants_aarch64(options, architecture):
+def build_programs(build: Path, architecture: str, cross_build: Path | None) -> list[Program]:
+    if cross_build is None:
         return [Program(build / "clusterctl", build, architecture)]
-    cross_build = cross.configure()
     compile_target(cross_build, "clusterctl_naming")
     return [Program(link_with_both_shims(build, cross_build), build, architecture),
             Program(link_with_both_shims(cross_build, build), cross_build, "arm64", is_cross=True)]
 
 
 def make_packages(options: argparse.Namespace) -> list[Path]:
-    naming_jar.require_jdk()  # before the long build
+    # Whatever is missing shows before the long build.
+    architecture = output_of("dpkg", "--print-architecture")
+    cross_build = cross.configure() if wants_aarch64(options, architecture) else None
+    naming_jar.require_jdk()
     build = native_build(options.build)
     version = output_of(build / "clusterctl", "--version").split()[1]
     out: Path = options.out.resolve()
     out.mkdir(parents=True, exist_ok=True)
     archives: list[Path] = []
-    for program in build_programs(options, build):
+    for program in build_programs(build, architecture, cross_build):
         release = Release(version, program, source_timestamp(), options.fast)
         with tempfile.TemporaryDirectory(prefix="clusterctl-package-") as work:
             prefix = Path(work, release.file_name(""))
@@ -221,7 +218,7 @@ def main() -> int:
                         help="directory for the packages (default: build/dist)")
     parser.add_argument("--aarch64", action=argparse.BooleanOptionalAction,
                         help="also build the arm64 packages, and embed both shims in each program; by default this "
-                             "is done if the cross compiler is installed and --build is not given")
+                             "is done on x86-64 if --build is not given")
     parser.add_argument("--fast", action="store_true", help="compress quickly, for tests")
     options = parser.parse_args()
     os.umask(0o022)

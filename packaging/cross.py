@@ -10,16 +10,11 @@ from system import versioned
 TRIPLET = "aarch64-linux-gnu"
 STRIP = f"{TRIPLET}-strip"
 COMPILER = f"{TRIPLET}-g++"
-NO_COMPILER = f"the cross compiler {COMPILER} is missing; run: sudo tools/install_toolchain aarch64"
 # The packages in which CMake looks for files of the target's architecture.
 LIBRARIES = ("libssl-dev", "zlib1g-dev", "libzstd-dev", "libyaml-cpp-dev", "libfmt-dev", "libssh-dev",
              "libarchive-dev", "libbz2-dev", "liblzma-dev", "nettle-dev", "libboost-dev")
 WORK = TOP / "build/aarch64"
 SYSROOT = WORK / "sysroot"
-
-
-def has_compiler() -> bool:
-    return shutil.which(COMPILER) is not None
 
 
 def unpacked_packages() -> dict[str, Path]:
@@ -40,8 +35,8 @@ def create_sysroot() -> None:
 
 def configure() -> Path:
     """Returns the build directory. Downloads the libraries once; delete build/aarch64 to get their updates."""
-    if not has_compiler():
-        raise PackagingError(NO_COMPILER)
+    if not shutil.which(COMPILER):
+        raise PackagingError(f"{COMPILER} is missing; run `sudo tools/install_toolchain aarch64`, or pass --no-aarch64")
     if set(unpacked_packages()) != set(map(versioned, LIBRARIES)):
         create_sysroot()
     usr, tree = SYSROOT / "usr", WORK / "cmake"

@@ -1,6 +1,7 @@
 """The inputs of the aarch64 build. The build itself is slow, so only `./dev package` and `./dev vm` run all of it."""
 
 import re
+import subprocess
 import sys
 import tempfile
 import unittest
@@ -21,6 +22,18 @@ class SysrootTest(unittest.TestCase):
         packages = {line.split(":")[0] for line in output_of("dpkg-query", "--search", *libraries).splitlines()}
         self.assertIn("libssl-dev", packages)
         self.assertEqual(packages - set(cross.LIBRARIES), set())
+
+
+class CompilerTest(unittest.TestCase):
+    def test_no_package_is_built_without_the_shim_for_aarch64_unless_asked(self):
+        work = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        (work / "dpkg").write_text("#!/bin/sh\necho amd64\n")
+        (work / "dpkg").chmod(0o755)
+        done = subprocess.run([sys.executable, "-B", TOP / "packaging/build.py", "--out", work / "dist"],
+                              env={"PATH": str(work)}, capture_output=True, text=True)
+        self.assertEqual(done.returncode, 1)
+        self.assertIn("or pass --no-aarch64", done.stderr)
+        self.assertFalse((work / "dist").exists())
 
 
 if __name__ == "__main__":
