@@ -192,9 +192,9 @@ def build_programs(build: Path, architecture: str, cross_build: Path | None) -> 
 
 def make_packages(options: argparse.Namespace) -> list[Path]:
     # Whatever is missing shows before the long build.
+    naming_jar.require_jdk()
     architecture = output_of("dpkg", "--print-architecture")
     cross_build = cross.configure() if wants_aarch64(options, architecture) else None
-    naming_jar.require_jdk()
     build = native_build(options.build)
     version = output_of(build / "clusterctl", "--version").split()[1]
     out: Path = options.out.resolve()
