@@ -27,7 +27,7 @@ class SysrootTest(unittest.TestCase):
 class CompilerTest(unittest.TestCase):
     def test_no_package_is_built_without_the_shim_for_aarch64_unless_asked(self):
         work = Path(self.enterContext(tempfile.TemporaryDirectory()))
-        for name, output in ("dpkg", "amd64"), ("javac", "javac 17"), ("jar", ""):
+        for name, output in ("dpkg", "amd64"), ("javac", "javac 17"):
             (work / name).write_text(f"#!/bin/sh\necho {output}\n")
             (work / name).chmod(0o755)
         done = subprocess.run([sys.executable, "-B", TOP / "packaging/build.py", "--out", work / "dist"],
