@@ -89,7 +89,7 @@ Result<std::string> connectByNat(const ContainerOrder& order) {
   std::ignore = setIpv4Option(fmt::format("../ipv6/conf/{}/disable_ipv6", veth), "1");
   CCTL_CHECK(setIpv4Option(fmt::format("conf/{}/forwarding", veth), "1"));
   CCTL_CHECK(bringUp(veth));
-  CCTL_TRY(const std::string address, reserveAddress(nat->range, veth));
+  CCTL_TRY(std::string address, reserveAddress(nat->range, veth));
   CCTL_CHECK(inNetwork(layout::kInnerNetwork, [&] { return configureInnerEnd(address); }));
   return address;
 }
