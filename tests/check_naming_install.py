@@ -109,6 +109,14 @@ class InstallTest(unittest.TestCase):
         self.run_("cmake", "--build", build)
         self.run_(os.path.join(build, "user"))
 
+    def test_a_static_program_has_threads(self):
+        """With clang, because a wrapper of g++ may add the thread functions by itself."""
+        gcc = os.path.dirname(os.path.realpath(self.run_("g++", "-print-libgcc-file-name").strip()))
+        program = os.path.join(self.dir, "user")
+        self.run_("clang++-22", f"--gcc-install-dir={gcc}", "-static", f"-I{self.prefix}/include", self.put("main.cc", CXX),
+                  self.find("libclusterctl-naming.a"), "-o", program)
+        self.run_(program)
+
 
 if __name__ == "__main__":
     unittest.main()

@@ -42,7 +42,7 @@ function(sudoku_program TARGET OUTPUT DIRECTORY)
   endif()
   if(NOT CLUSTERCTL_SANITIZE)
     # A static program runs on any host of its machine type, whatever its libc.
-    target_link_options(${TARGET} PRIVATE -static)
+    clusterctl_link_statically(${TARGET} -static)
   endif()
   add_dependencies(sudoku_programs ${TARGET})
 endfunction()

@@ -7,6 +7,8 @@ set_target_properties(clusterctl_naming PROPERTIES OUTPUT_NAME clusterctl-naming
 # Users link it with other compilers, and into shared libraries. POSITION_INDEPENDENT_CODE would come before the
 # project's -fPIE, and lose.
 target_compile_options(clusterctl_naming PRIVATE -fPIC -fno-lto)
+list(JOIN THREAD_FUNCTIONS , THREAD_FUNCTION_LIST)
+target_compile_definitions(clusterctl_naming PRIVATE CLUSTERCTL_THREAD_FUNCTIONS=${THREAD_FUNCTION_LIST})
 target_include_directories(clusterctl_naming
   PUBLIC $<BUILD_INTERFACE:${PROJECT_SOURCE_DIR}/include> $<INSTALL_INTERFACE:${CMAKE_INSTALL_INCLUDEDIR}>
   PRIVATE ${PROJECT_SOURCE_DIR}/src)

@@ -1,5 +1,7 @@
 #include <fcntl.h>
 #include <poll.h>
+#include <pthread.h>
+#include <sched.h>
 #include <sys/eventfd.h>
 #include <unistd.h>
 
@@ -8,6 +10,7 @@
 #include <mutex>
 #include <system_error>
 #include <thread>
+#include <tuple>
 #include <utility>
 
 #include "clusterctl/naming.h"
@@ -16,6 +19,9 @@
 
 namespace clusterctl {
 namespace {
+
+// Gives a static program its threads, however the user links it; see cmake/static_threads.cmake.
+[[gnu::used]] constexpr std::tuple kThreadFunctions{CLUSTERCTL_THREAD_FUNCTIONS};
 
 // What is begun meanwhile has them blocked, too.
 class AllSignalsBlocked {
