@@ -33,7 +33,7 @@ def run_linter(linter: str, root: Path, files: Sequence[str], builds: Sequence[P
     if linter == "clang-tidy":
         return tidy.check(root, files, builds)
     if linter == "clang-format":
-        return findings_of(root, linter, "--dry-run", "--Werror", *files)
+        return findings_of(root, "clang-format-22", "--dry-run", "--Werror", *files)
     if linter == "mypy":
         folders = sorted({project_of(name) for name in files})
         return "".join(findings_of(root, sys.executable, "-m", linter, "--scripts-are-modules",

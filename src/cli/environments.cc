@@ -13,8 +13,8 @@ namespace cctl::cli {
 namespace {
 
 bool isSameDirectory(const std::string& one, const std::string& other) {
-  struct stat a {};
-  struct stat b {};
+  struct stat a{};
+  struct stat b{};
   return ::stat(one.c_str(), &a) == 0 && ::stat(other.c_str(), &b) == 0 && a.st_dev == b.st_dev &&
          a.st_ino == b.st_ino;
 }

@@ -19,7 +19,7 @@ using RunForService = std::function<Result<int>(const std::string& service)>;
 
 // For a command whose options name the service in `field`.
 template <typename Options>
-Result<int> forEachProcess(Context& context, const Options& options, std::string Options::*field,
+Result<int> forEachProcess(Context& context, const Options& options, std::string Options::* field,
                            Result<int> (*run)(Context&, const Options&)) {
   return forEachProcess(context, options.*field, [&](const std::string& service) {
     Options own = options;

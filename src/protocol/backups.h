@@ -117,7 +117,7 @@ struct LineageRequest {
   InstanceRef instance;
   BackupLineage lineage{};
   int replaces = 0;  // the request has no effect on another epoch
-};                   // → Empty
+};  // → Empty
 
 CCTL_DECLARE_REQUEST(LoadRequest);
 CCTL_DECLARE_REQUEST(LineageRequest);

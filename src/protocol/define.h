@@ -16,9 +16,9 @@ Result<T> decodeReplyFields(std::string_view payload) {
 }  // namespace cctl::protocol
 
 // Starts the field list of a message `m` for a visitor `v` (codec.h).
-#define CCTL_DESCRIBE(Type)                             \
-  template <typename V, typename M>                     \
-  requires std::is_same_v<std::remove_const_t<M>, Type> \
+#define CCTL_DESCRIBE(Type)                               \
+  template <typename V, typename M>                       \
+    requires std::is_same_v<std::remove_const_t<M>, Type> \
   static void describe([[maybe_unused]] V& v, [[maybe_unused]] M& m)
 
 #define CCTL_DEFINE_REQUEST(Type, name)            \

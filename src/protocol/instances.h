@@ -134,14 +134,14 @@ struct SignalRequest {
   int signal = 0;
   Caller caller;
   bool reload = false;  // the generation's `reload` or `reload_signal` takes the place of `signal`
-};                      // → Empty
+};  // → Empty
 
 // Stops what runs of it and takes the instance off this host; its logs and data stay.
 struct ForgetRequest {
   InstanceRef instance;
   Caller caller;
   bool data_moved = false;  // another host has the current data, so the copy here is renamed
-};                          // → StopReply
+};  // → StopReply
 
 // Raises the highest token seen for a service: sent by whoever takes over a lock, so that the old
 // owner's orders are refused from now on.

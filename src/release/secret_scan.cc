@@ -30,7 +30,7 @@ bool hasPrivateKey(std::string_view text) {
 
 // A source may be a pipe, which must stay unread.
 std::string contentIfRegular(const std::string& path) {
-  struct stat info {};
+  struct stat info{};
   if (::stat(path.c_str(), &info) != 0 || !S_ISREG(info.st_mode)) return "";
   return readFile(path).value_or("");
 }

@@ -37,7 +37,7 @@ bool haveSameBytes(int one, int other, uint64_t size, Sha256* sha, const CancelT
 int64_t inNanoseconds(const timespec& time) { return time.tv_sec * 1'000'000'000 + time.tv_nsec; }
 
 int64_t modifiedAt(const std::string& path) {
-  struct stat info {};
+  struct stat info{};
   return ::stat(path.c_str(), &info) == 0 ? inNanoseconds(info.st_mtim) : 0;
 }
 
@@ -82,7 +82,7 @@ Result<ReadFile> PreviousVersion::linkOrCopy(const SourceFile& file, const std::
   const Fd source(::open(file.source.c_str(), O_RDONLY | O_NONBLOCK | O_CLOEXEC));
   const Fd stored(::open(path.c_str(), O_RDONLY | O_NONBLOCK | O_NOFOLLOW | O_CLOEXEC));
   // The source may itself be a link into the store, and its owner may edit it.
-  struct stat info {};
+  struct stat info{};
   const bool may_link = ::fstat(stored.get(), &info) == 0 &&
                         info.st_mode == (S_IFREG | own->mode) &&
                         info.st_size == file.identity.size &&
@@ -112,7 +112,7 @@ bool PreviousVersion::has(const FileEntry& file) const {
 bool PreviousVersion::reuse(const FileEntry& file, const std::string& destination) const {
   if (!has(file)) return false;
   const std::string path = paths::join(directory_, file.path);
-  struct stat info {};
+  struct stat info{};
   if (::lstat(path.c_str(), &info) != 0 || !S_ISREG(info.st_mode)) return false;
   const bool is_linked =
       info.st_mode == (S_IFREG | file.mode) && ::link(path.c_str(), destination.c_str()) == 0;

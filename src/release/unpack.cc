@@ -162,7 +162,7 @@ class Unpacker {
       return {};
     }
     const std::string from = paths::join(directory_, source);
-    struct stat info {};
+    struct stat info{};
     if (::lstat(from.c_str(), &info) != 0 || !S_ISREG(info.st_mode))
       return fail(Code::kBadInput, "{} is a hard link to \"{}\", which is no file of the archive",
                   path, printable(original));

@@ -29,7 +29,7 @@ std::string MemoryFile::path() const {
 }
 
 std::string MemoryFile::tail(size_t limit) const {
-  struct stat info {};
+  struct stat info{};
   if (::fstat(fd(), &info) != 0) return {};
   std::string text(std::min(static_cast<size_t>(info.st_size), limit), '\0');
   const off_t from = info.st_size - static_cast<off_t>(text.size());

@@ -169,7 +169,7 @@ Target dataArchive() {
         const std::string before = stampOf(kept);
         const std::string tree = scratch() + "/tree";
         (void)shim::unpackTree(fileWith(input).get(), tree, accounts);
-        struct stat info {};
+        struct stat info{};
         require(is_written && ::stat(kept.c_str(), &info) == 0 && info.st_nlink == 1 &&
                     stampOf(kept) == before,
                 "a file outside is untouched");

@@ -47,9 +47,8 @@ bool importWith(Texts files) {
 
 fuzz::Target composeFile() {
   require(importWith({}), "the sample is valid");
-  return {{kProject}, [](const std::string& input, Mutator&) {
-            importWith({{"compose.yaml", input}});
-          }};
+  return {{kProject},
+          [](const std::string& input, Mutator&) { importWith({{"compose.yaml", input}}); }};
 }
 
 fuzz::Target mountedConfig() {

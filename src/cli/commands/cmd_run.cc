@@ -55,14 +55,14 @@ Result<ops::RunCommandRequest> oneOffRequest(Context& context, const OneOffOptio
 
 // A loop such as `while read` has consumed part of its file, and keeps the rest.
 bool isInputUnreadFile() {
-  struct stat info {};
+  struct stat info{};
   return ::fstat(STDIN_FILENO, &info) == 0 && S_ISREG(info.st_mode) && info.st_size > 0 &&
          ::lseek(STDIN_FILENO, 0, SEEK_CUR) == 0;
 }
 
 // A file that is appended to is a log, and no dump.
 bool isOutputSaved() {
-  struct stat info {};
+  struct stat info{};
   return ::fstat(STDOUT_FILENO, &info) == 0 && S_ISREG(info.st_mode) &&
          (::fcntl(STDOUT_FILENO, F_GETFL) & O_APPEND) == 0;
 }

@@ -159,10 +159,8 @@ MasterClient::Attempt MasterClient::attempt(const MasterRequest& request,
 }
 
 Result<void> MasterClient::checkReachable(const CancelToken& cancel) {
-  Result<Json> answer = send({[](bool /*again*/) {
-                                return http::ClientRequest{"GET", "session"};
-                              },
-                              &cancel});
+  Result<Json> answer =
+      send({[](bool /*again*/) { return http::ClientRequest{"GET", "session"}; }, &cancel});
   if (answer) return {};
   if (answer.error().code == Code::kUnknownOutcome) answer.error().code = Code::kUnreachable;
   return fail(answer.error());

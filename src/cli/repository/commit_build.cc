@@ -152,8 +152,7 @@ const BuildSettings* buildSettingsOf(const Inventory& inventory, const ServiceNa
 
 bool isVersionOfCommit(const Version& version) {
   std::string shape = version.str();
-  std::ranges::replace_if(
-      shape, [](unsigned char c) { return std::isxdigit(c) != 0; }, '0');
+  std::ranges::replace_if(shape, [](unsigned char c) { return std::isxdigit(c) != 0; }, '0');
   return shape == "g000000000000-000000";
 }
 

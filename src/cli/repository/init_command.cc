@@ -153,7 +153,7 @@ Result<int> initApplication(Context& context, const InitOptions& options, const 
            joined == nullptr ? filesOfNewInventory(options.dir, draft, host)
            : extends         ? filesToExtend(*joined, draft)
                              : filesToJoin(*joined, options.dir, draft,
-                                   options.host ? std::optional(host) : std::nullopt));
+                                           options.host ? std::optional(host) : std::nullopt));
   CCTL_TRY(const SecretsAddition secrets,
            planSecretsAddition(application.name, draft.secrets, options.dir));
   const std::string text = decisionsText(draft, made);

@@ -89,7 +89,7 @@ Result<std::unique_ptr<ops::RunInput>> terminalInput(std::function<void()> on_st
 }
 
 bool isInputWaiting() {
-  struct stat info {};
+  struct stat info{};
   if (::fstat(STDIN_FILENO, &info) != 0 || S_ISCHR(info.st_mode)) return false;
   if (S_ISREG(info.st_mode)) return info.st_size > ::lseek(STDIN_FILENO, 0, SEEK_CUR);
   int bytes = 0;

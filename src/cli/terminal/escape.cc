@@ -76,8 +76,7 @@ std::string printableLine(std::string_view text) { return escaped(text, isContro
 std::string withoutC1(std::string_view text) { return escaped(text, isC1, hexEscape); }
 
 std::string jsonWithoutC1(std::string_view json) {
-  return escaped(
-      json, [](std::string_view c) { return isC1(c) || c == "\x7F"; }, jsonEscape);
+  return escaped(json, [](std::string_view c) { return isC1(c) || c == "\x7F"; }, jsonEscape);
 }
 
 }  // namespace cctl::cli

@@ -18,7 +18,7 @@ struct CronField {
   std::string_view name;
   unsigned low;
   unsigned high;
-  uint64_t CronSchedule::*bits;
+  uint64_t CronSchedule::* bits;
   std::string_view value_names = {};  // three letters each, from `low` on
 };
 

@@ -17,9 +17,8 @@ ErrorLimit readErrorLimit(const Node& node, Problems& problems) {
   if (node.isScalar() && node.text() == "off") return {.is_on = false};
   if (!node.isMap()) {
     const auto parse = [](std::string_view text) {
-      return parsePercentage(text).transform_error([](const Error& error) {
-        return Error{error.code, error.message + ", or off"};
-      });
+      return parsePercentage(text).transform_error(
+          [](const Error& error) { return Error{error.code, error.message + ", or off"}; });
     };
     return {.percent = readParsed(node, "upgrade.errors", parse, problems)};
   }

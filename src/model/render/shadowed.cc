@@ -65,7 +65,7 @@ std::vector<Problem> findShadowedSettings(const Inventory& inventory, const Mani
   for (const auto& [name, own] : manifest.secret_sources)
     if (const auto set = inventory.secret_sources.find(name); set != inventory.secret_sources.end())
       compare("secrets", name, own.where, set->second.where);
-  if (const auto& own = manifest.secrets_from, &set = inventory.secrets_from;
+  if (const auto &own = manifest.secrets_from, &set = inventory.secrets_from;
       own && set && levelOf(inventory, set->where) < levelOf(inventory, own->where))
     found.add(set->where,
               fmt::format("{} prefers the secrets_from of its manifest at {}", manifest.service,

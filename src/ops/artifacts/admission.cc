@@ -180,7 +180,7 @@ Result<std::shared_ptr<const std::string>> receiveUpload(const ReleaseSource& ch
   CCTL_TRY(const ReleaseInfo sent, release::withoutKnownFiles(checked.info, known_files));
   CCTL_TRY(const uint64_t size, release::uploadSize(sent));
   CCTL_TRY(auto scratch, checked.store->makeScratch());
-  struct statvfs disk {};
+  struct statvfs disk{};
   if (::statvfs(scratch->c_str(), &disk) != 0) return failErrno(errno, *scratch);
   const uint64_t needed = size + checked.info.files.size() * disk.f_frsize + kDiskLeftByUploads;
   if (const uint64_t available = disk.f_bavail * disk.f_frsize; available < needed)

@@ -117,7 +117,7 @@ Result<Pack> PackCache::get(const std::vector<uint32_t>& needed, const ReleaseIn
   const std::lock_guard lock(computing);
   if (!exists(pack.path)) CCTL_CHECK(compute(pack.path, needed, base, cancel));
   CCTL_TRY(pack.file, openFile(pack.path, O_RDONLY));
-  struct stat info {};
+  struct stat info{};
   if (::fstat(pack.file.get(), &info) != 0) return failErrno(errno, pack.path);
   pack.size = static_cast<uint64_t>(info.st_size);
   pack.id = packId(release_, base, needed, pack.size);

@@ -16,11 +16,11 @@ struct DeployOutcome : ChangeOutcome {
   std::vector<std::string> urls;    // after a `deploy` that has succeeded
   std::string change;               // its ID
   std::string previous_version;     // empty: first deploy
-  std::string unfinished;       // an earlier roll-out that did not end, and whose: "2.0.0 by …"
-  int instances = 0;            // that should run
-  int ready = 0;                // of these, on the wanted version when it ended
-  bool unrecorded = false;      // all is done, but the registry was not updated: see `error`
-  bool ended_in_watch = false;  // see PlanOutcome
+  std::string unfinished;           // an earlier roll-out that did not end, and whose: "2.0.0 by …"
+  int instances = 0;                // that should run
+  int ready = 0;                    // of these, on the wanted version when it ended
+  bool unrecorded = false;          // all is done, but the registry was not updated: see `error`
+  bool ended_in_watch = false;      // see PlanOutcome
   bool interrupted_as_before = false;  // in its first wave, which was rolled back
   bool not_begun = false;              // `check` or pre_deploy failed before any instance changed
   bool canary_waits = false;           // the rollout stays open after its canary

@@ -35,8 +35,8 @@ class RecentReads {
 
   // Calls `read`, which returns a Result<Value>, unless the entry is fresh. `recent` may be null.
   template <typename Value, typename Read>
-  static Result<std::shared_ptr<const Value>> get(RecentReads* recent, Entry<Value> Entries::*entry,
-                                                  const Read& read) {
+  static Result<std::shared_ptr<const Value>> get(RecentReads* recent,
+                                                  Entry<Value> Entries::* entry, const Read& read) {
     const auto shared = [](Value value) { return std::make_shared<const Value>(std::move(value)); };
     if (recent == nullptr) return read().transform(shared);
     std::unique_lock lock(recent->mutex_);

@@ -88,8 +88,8 @@ Result<void> pushClusterRelease(Operation& operation, const std::vector<HostName
   std::erase_if(untold, [&](const HostConnection* host) {
     return !host->link || host->hello.cluster_release == request.release;
   });
-  for (const auto& reply : callEach(
-           operation, untold, [&](const HostConnection&) -> const auto& { return request; }))
+  for (const auto& reply :
+       callEach(operation, untold, [&](const HostConnection&) -> const auto& { return request; }))
     CCTL_CHECK(reply);
   return {};
 }
@@ -149,7 +149,7 @@ std::vector<std::string> settingsBehind(const Inventory& inventory, const HostNa
 
 // Asks the hosts about their views of the service, and returns the list `which` of each reply.
 static std::map<HostName, std::string> viewsThatAre(
-    std::vector<std::string> protocol::StaleViewsReply::*which, Operation& operation,
+    std::vector<std::string> protocol::StaleViewsReply::* which, Operation& operation,
     const ServiceName& service, const CancelToken* cancel, Millis patience) {
   std::set<HostName> showing = viewHostsToCheck(operation, service);
   for (const HostName& host : operation.deaf) showing.erase(host);

@@ -221,9 +221,8 @@ Result<EtcdConfig> EtcdRegisters::configForWrite() {
   if (const std::lock_guard lock(mutex_); config_ && config_->state == serves_) return *config_;
   CCTL_TRY(EtcdConfig config, readConfig());
   if (config.state == EtcdState::kAbsent && serves_ == EtcdState::kActive) {
-    const Result<EtcdConfig> created = first_incarnation_(true).and_then([&](uint64_t incarnation) {
-      return swapConfig({EtcdState::kActive, incarnation});
-    });
+    const Result<EtcdConfig> created = first_incarnation_(true).and_then(
+        [&](uint64_t incarnation) { return swapConfig({EtcdState::kActive, incarnation}); });
     CCTL_TRY(config, readConfig());  // another command may have been faster
     if (config.state == EtcdState::kAbsent && !created) return fail(created.error());
   }

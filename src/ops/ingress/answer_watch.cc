@@ -62,9 +62,9 @@ void AnswerWatch::count(const AnswerTally::Addresses& renewed) {
   AnswerTally::Counts counts;
   for (auto& [host, reply] : askProxies(run_.operation, proxies_,
                                         {.service = run_.service().str(),
-                                        .servers = true,
-                                        .is_fresh = true,
-                                        .renewed = {renewed.begin(), renewed.end()}}))
+                                         .servers = true,
+                                         .is_fresh = true,
+                                         .renewed = {renewed.begin(), renewed.end()}}))
     counts[host] = std::move(reply.servers);
   std::erase_if(proxies_, [&](const HostName& host) { return !counts.contains(host); });
   tally_.take(counts, clock_.elapsed());

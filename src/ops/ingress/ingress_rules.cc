@@ -171,8 +171,7 @@ void noteOrderFailure(IngressRecord& record, const std::string& host, const Erro
   order.allowed_at = retry_after.value_or(now);
   order.retry_at = std::max(now + pause, order.allowed_at);
   order.error = error.message;
-  std::ranges::replace_if(
-      order.error, [](unsigned char c) { return c < ' ' || c == 0x7F; }, ' ');
+  std::ranges::replace_if(order.error, [](unsigned char c) { return c < ' ' || c == 0x7F; }, ' ');
   fitOrderErrors(record);
 }
 

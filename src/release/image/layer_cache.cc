@@ -73,7 +73,7 @@ Result<std::unique_ptr<LayerCache>> LayerCache::open() {
 
 Result<void> LayerCache::enter(const std::string& directory) {
   CCTL_CHECK(makeDirs(directory, 0700));
-  struct stat info {};
+  struct stat info{};
   if (::stat(directory.c_str(), &info) != 0 || info.st_uid != ::geteuid() ||
       ::chmod(directory.c_str(), 0700) != 0)
     return fail(Code::kRefused, "{} belongs to another user", directory);

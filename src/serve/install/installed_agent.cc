@@ -47,7 +47,7 @@ void prepareAgentProcess() {
     files.rlim_cur = files.rlim_max;
     ::setrlimit(RLIMIT_NOFILE, &files);
   }
-  struct sigaction action {};
+  struct sigaction action{};
   action.sa_handler = [](int) { is_reload_due = true; };
   action.sa_flags = SA_RESTART;
   ::sigaction(SIGUSR1, &action, nullptr);

@@ -14,8 +14,8 @@
 namespace cctl::shim {
 namespace {
 
-WallTime timeOfFile(const std::string& path, timespec stat::*which) {
-  struct stat info {};
+WallTime timeOfFile(const std::string& path, timespec stat::* which) {
+  struct stat info{};
   if (::lstat(path.c_str(), &info) != 0) return {};
   return wallTimeOf(info.*which);
 }

@@ -75,8 +75,8 @@ Result<BackupFindings> surveyForBackup(const std::string& root, const Generation
 bool isRepositoryOnDataDisk(const std::string& root, const GenerationSpec& spec) {
   std::string path = spec.backup->repository.url;
   if (path.starts_with("local:")) path.erase(0, path.find(':') + 1);
-  struct stat repository {};
-  struct stat data {};
+  struct stat repository{};
+  struct stat data{};
   return ::stat(path.c_str(), &repository) == 0 &&
          ::stat(paths::dataDir(root, spec.service, spec.index).c_str(), &data) == 0 &&
          repository.st_dev == data.st_dev;

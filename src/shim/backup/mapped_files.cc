@@ -41,7 +41,7 @@ void touchMappedFiles(const std::string& dir, WallTime since) {
     pending.pop_back();
     for (const std::string& name : entriesAt(parent)) {
       const std::string path = paths::join(parent, name);
-      struct stat info {};
+      struct stat info{};
       if (::lstat(path.c_str(), &info) != 0) continue;
       if (S_ISDIR(info.st_mode)) pending.push_back(path);
       const bool is_recent = WallTime(std::chrono::seconds(info.st_ctim.tv_sec + 2)) > since;

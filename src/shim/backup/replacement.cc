@@ -78,7 +78,7 @@ Result<void> checkIsDirectory(const std::string& path) {
 
 // It has the directory's owner and mode from the start, because an undo takes them from it.
 Result<void> makeAsideDir(const ReplacedDir& one) {
-  struct stat info {};
+  struct stat info{};
   if (::stat(one.dir.c_str(), &info) != 0 || ::mkdir(one.aside.c_str(), 0700) != 0 ||
       (::geteuid() == 0 && ::chown(one.aside.c_str(), info.st_uid, info.st_gid) != 0) ||
       ::chmod(one.aside.c_str(), info.st_mode & 07777) != 0)

@@ -58,7 +58,7 @@ Result<std::string> contentsOf(const Fd& file) {
 
 // restic 0.14 does not say why it has skipped a file. A journal may already be there again.
 bool hasVanishedSince(const std::string& path, time_t since) {
-  struct statx info {};
+  struct statx info{};
   if (::statx(AT_FDCWD, path.c_str(), AT_SYMLINK_NOFOLLOW, STATX_BTIME | STATX_CTIME, &info) != 0)
     return errno == ENOENT;
   const statx_timestamp made = (info.stx_mask & STATX_BTIME) != 0 ? info.stx_btime : info.stx_ctime;

@@ -40,7 +40,7 @@ std::vector<std::string> boundSocketPaths() {
 }
 
 Result<void> coverIfSocket(const std::string& path) {
-  struct stat info {};
+  struct stat info{};
   if (::stat(path.c_str(), &info) == 0 && S_ISSOCK(info.st_mode) &&
       ::mount("/dev/null", path.c_str(), nullptr, MS_BIND, nullptr) != 0 && errno != ENOENT)
     return failErrno(errno, path);
@@ -70,7 +70,7 @@ Result<void> bindWritable(const std::string& from, const std::string& to) {
 
 // With the owner and mode of `model`, if that is a directory.
 Result<void> makeDirLike(const std::string& model, const std::string& path) {
-  struct stat info {};
+  struct stat info{};
   if (::stat(model.c_str(), &info) != 0 || !S_ISDIR(info.st_mode)) return {};
   CCTL_CHECK(makeDirs(path));
   if (::chown(path.c_str(), info.st_uid, info.st_gid) != 0 ||

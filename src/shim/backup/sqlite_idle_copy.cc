@@ -32,7 +32,7 @@ struct DatabaseRevision {
 
 Result<DatabaseRevision> revisionOfDatabase(const Fd& file) {
   DatabaseRevision revision;
-  struct stat info {};
+  struct stat info{};
   if (::pread(file.get(), revision.header.data(), revision.header.size(), 0) < 0 ||
       ::fstat(file.get(), &info) != 0)
     return failErrno(errno, "cannot read it");
@@ -44,7 +44,7 @@ Result<DatabaseRevision> revisionOfDatabase(const Fd& file) {
 
 // SQLite's PENDING, RESERVED and SHARED locks are the 512 bytes at 1 GiB.
 bool hasWritersLock(const Fd& file) {
-  struct flock lock {};
+  struct flock lock{};
   lock.l_type = F_RDLCK;
   lock.l_whence = SEEK_SET;
   lock.l_start = off_t{1} << 30;

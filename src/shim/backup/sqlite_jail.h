@@ -24,7 +24,7 @@ struct OpenDatabase {
   Fd dir;
   std::string name;
   Fd file;
-  struct stat info {};
+  struct stat info{};
 };
 // `path` is below `top`, and begins with a slash.
 [[nodiscard]] Result<OpenDatabase> openDatabase(const Fd& top, const std::string& path);

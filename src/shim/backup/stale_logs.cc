@@ -10,7 +10,7 @@ namespace {
 
 LoggedDatabase examineWithLog(const std::string& database) {
   const auto examine = [](const std::string& path) -> LoggedDatabase::File {
-    struct stat info {};
+    struct stat info{};
     if (::lstat(path.c_str(), &info) != 0 || info.st_size == 0) return {};
     return {info.st_ino, wallTimeOf(info.st_mtim)};
   };

@@ -37,7 +37,7 @@ bool takeOwnerAndMode(const Fd& file, const struct stat& info) {
 
 bool copyEntry(const Fd& from, const Fd& to, const char* name) {
   const Fd source(::openat(from.get(), name, kOpenEntry));
-  struct stat info {};
+  struct stat info{};
   if (!source || ::fstat(source.get(), &info) != 0) return false;
   const Fd target(::openat(to.get(), name, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600));
   ssize_t sent = target ? 1 : -1;
@@ -59,7 +59,7 @@ Result<void> keepEntries(const Fd& from, const Fd& to, const std::string& path,
     const std::string inside = fmt::format("{}/{}", path, name);
     const auto failure = [&] { return failErrno(errno, "cannot keep " + inside.substr(1)); };
     if (known.isReplaced(inside)) continue;
-    struct stat info {};
+    struct stat info{};
     if (::fstatat(from.get(), name.c_str(), &info, AT_SYMLINK_NOFOLLOW) != 0) return failure();
     const bool is_database = known.databases.contains(inside);
     const bool is_kept = is_database || wallTimeOf(info.st_mtim) < known.kept_before;

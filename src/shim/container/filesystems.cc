@@ -81,7 +81,7 @@ void copyUp(const std::string& path) {
 
 // The paths are relative, because a comma or a colon would end them.
 Result<void> mountLayers(const std::string& image_root, const std::string& dir) {
-  struct stat top {};
+  struct stat top{};
   if (::chdir(dir.c_str()) != 0 || ::stat("image", &top) != 0 || ::mkdir("work", 0700) != 0 ||
       ::mkdir("upper", 0700) != 0 || ::chown("upper", top.st_uid, top.st_gid) != 0 ||
       ::chmod("upper", top.st_mode & 07777) != 0)
@@ -172,7 +172,7 @@ Result<void> fillEmptyVolume(const HostMount& volume, const User& user, bool use
   const bool is_resumed = exists(staging + "/whole");
   if (!is_resumed) {
     if (!entries.empty()) return {};
-    struct stat top {};
+    struct stat top{};
     if (::stat(volume.host.c_str(), &top) != 0) return failErrno(errno, volume.host);
     CCTL_TRY(const bool has_files,
              insideImage([&]() -> Result<bool> { return !entriesAt(volume.inside, 1).empty(); }));

@@ -31,7 +31,7 @@ Result<void> keepOnlyFiles(const Fd& dir, const std::string& path,
   for (const std::string& name : names) {
     const std::string inside = fmt::format("{}/{}", path, name);
     const auto next = kept.lower_bound(inside + "/");
-    struct stat info {};
+    struct stat info{};
     if (::lstat((here + name).c_str(), &info) != 0) return failErrno(errno, inside);
     if (S_ISDIR(info.st_mode) && kept.contains(inside)) continue;
     if (S_ISDIR(info.st_mode) && next != kept.end() && isBelow(*next, inside)) {

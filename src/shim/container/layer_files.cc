@@ -31,7 +31,7 @@ Result<void> countWrittenFiles(const Fd& dir, const std::string& path, int depth
   for (const std::string& name : names) {
     const std::string entry = fmt::format("/proc/self/fd/{}/{}", dir.get(), name);
     const std::string inside = paths::join(path, name);
-    struct stat info {};
+    struct stat info{};
     if (::lstat(entry.c_str(), &info) != 0) continue;
     if (hasOverlayMark(entry, "redirect"))
       return fail(Code::kRefused, "{} is a renamed part of the image", printable(inside));
@@ -66,7 +66,7 @@ Result<void> adoptVolumes(const std::string& root, const protocol::LayerFilesReq
 
 // Of the nearest directory that exists.
 dev_t deviceOfPath(std::string path) {
-  struct stat info {};
+  struct stat info{};
   while (::stat(path.c_str(), &info) != 0 && !path.empty()) path.erase(path.rfind('/'));
   return info.st_dev;
 }

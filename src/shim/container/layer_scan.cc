@@ -63,7 +63,7 @@ void walkLayer(const Fd& dir, const std::string& path, int depth, Result<void>& 
   if (!names && names.error().code != Code::kNotFound && outcome) outcome = fail(names.error());
   for (const std::string& name : names.value_or(std::vector<std::string>())) {
     const std::string inside = fmt::format("{}/{}", path, name);
-    struct stat info {};
+    struct stat info{};
     if (::fstatat(dir.get(), name.c_str(), &info, AT_SYMLINK_NOFOLLOW) != 0)
       noteReadError(inside, outcome);
     if (S_ISREG(info.st_mode)) visit(dir, name, inside, static_cast<uint64_t>(info.st_size));
@@ -106,7 +106,7 @@ FoundDatabases findDatabases(const std::string& layer, const std::string& image)
   FoundDatabases found = scanForDatabases(layer, ignored);
   // Opening a file of the image for writing copies it up, with its time.
   std::erase_if(found, [&](const FoundDatabase& one) {
-    struct stat info {};
+    struct stat info{};
     return !image.empty() && ::lstat((image + one.path).c_str(), &info) == 0 &&
            wallTimeOf(info.st_mtim) == one.written;
   });

@@ -73,7 +73,7 @@ Result<void> seedVolume(const std::string& copy, const HostMount& volume, uint32
       if (is_wanted(one.path)) files.push_back(one.path + suffix);
     }
   if (files.empty()) return {};
-  struct stat info {};
+  struct stat info{};
   ::lstat((source + files.front()).c_str(), &info);
   for (const auto& [path, size] : others)
     if (is_wanted(path)) files.push_back(path);

@@ -73,7 +73,7 @@ class AssetCopier {
   Result<void> setAttributes(const ImageEntry& entry, const Fd& made, const Fd& dir) const {
     const ImageEntry& parent = parentOf(entry);
     const std::array<timespec, 2> times{{{entry.modified, 0}, {entry.modified, 0}}};
-    struct stat now {};
+    struct stat now{};
     if (::fstat(dir.get(), &now) != 0 ||
         ::fchown(made.get(), entry.uid == parent.uid ? now.st_uid : entry.uid,
                  entry.gid == parent.gid ? now.st_gid : entry.gid) != 0 ||

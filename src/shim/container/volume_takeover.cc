@@ -71,7 +71,7 @@ struct FileTakeover {
   Result<void> moveEntry(const Fd& from, const Fd& to, const std::string& name,
                          const std::string& inside) const {
     const std::string source = entryIn(from, name);
-    struct stat info {};
+    struct stat info{};
     if (::lstat(source.c_str(), &info) != 0) return failErrno(errno, inside);
     if (hasOverlayMark(source, "metacopy")) return removeTree(source);  // the image has its content
     if (S_ISDIR(info.st_mode)) {
@@ -90,8 +90,8 @@ struct FileTakeover {
   }
 
   Result<void> moveEntries(const Fd& from, const Fd& to, const std::string& inside) const {
-    struct stat written {};
-    struct stat present {};
+    struct stat written{};
+    struct stat present{};
     if (::fstat(from.get(), &written) != 0 || ::fstat(to.get(), &present) != 0)
       return failErrno(errno, inside);
     if (const FileOwner owner = ownerFor(written);
@@ -127,8 +127,8 @@ Result<void> takeOverFiles(const std::string& copy, const HostMount& volume, Fil
 }
 
 bool isFreeInVolume(const std::string& path, const std::string& inside) {
-  struct stat present {};
-  struct stat original {};
+  struct stat present{};
+  struct stat original{};
   if (::lstat(path.c_str(), &present) != 0) return true;
   return !S_ISDIR(present.st_mode) && ::lstat((layout::kRootfs + inside).c_str(), &original) == 0 &&
          present.st_size == original.st_size && present.st_mtime == original.st_mtime;
@@ -139,7 +139,7 @@ Result<void> copyIntoVolume(const std::string& source, const Fd& dir, const std:
   CCTL_TRY(const Fd from, openFile(source, kOpenEntry));
   ::unlinkat(dir.get(), kUnfinishedSeed, 0);
   const Fd to(::openat(dir.get(), kUnfinishedSeed, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600));
-  struct stat info {};
+  struct stat info{};
   if (!to || ::fstat(from.get(), &info) != 0 || ::fchown(to.get(), owner.uid, owner.gid) != 0 ||
       ::fchmod(to.get(), mode != 0 ? mode : info.st_mode & 0777) != 0)
     return failErrno(errno, name);

@@ -43,7 +43,7 @@ std::vector<std::string> namesIn(const std::string& dir) {
 
 // nullopt if the instance has never written a line here.
 std::optional<WallTime> lastWriteOf(const std::string& root, const protocol::InstanceRef& ref) {
-  struct stat info {};
+  struct stat info{};
   if (!parseServiceName(ref.service) ||
       ::lstat(paths::currentLog(root, ref.service, ref.index).c_str(), &info) != 0)
     return std::nullopt;

@@ -33,7 +33,7 @@ Result<void> swapContents(const DiskSwap& swap) {
 // Without root, a directory must be writable to get another parent.
 bool moveEntry(const Fd& source, const char* name, const Fd& target) {
   if (::renameat(source.get(), name, target.get(), name) == 0) return true;
-  struct stat info {};
+  struct stat info{};
   if (errno != EACCES || ::fstatat(source.get(), name, &info, AT_SYMLINK_NOFOLLOW) != 0 ||
       !S_ISDIR(info.st_mode) || ::fchmodat(source.get(), name, info.st_mode | S_IWUSR, 0) != 0)
     return false;
@@ -78,7 +78,7 @@ Result<void> finishSwap(const std::string& root, const protocol::InstanceRef& re
 Result<void> moveContents(const std::string& from, const std::string& to) {
   CCTL_TRY(const Fd source, openFile(from + "/.", O_RDONLY | O_DIRECTORY));
   CCTL_TRY(const Fd target, openFile(to + "/.", O_RDONLY | O_DIRECTORY));
-  struct stat info {};
+  struct stat info{};
   if (::fstat(source.get(), &info) != 0) return failErrno(errno, from);
   CCTL_TRY(const auto names, entriesOf(source, from));
   for (const std::string& name : names)

@@ -71,7 +71,7 @@ Result<protocol::DataInfo> inspectTree(const std::string& dir, size_t max_entrie
       found.partial = left == 0;
       if (found.partial) return found;
       --left;
-      struct stat info {};
+      struct stat info{};
       if (::fstatat(opened.get(), name.c_str(), &info, AT_SYMLINK_NOFOLLOW) != 0) continue;
       const std::string entry = prefix.empty() ? name : paths::join(prefix, name);
       const WallTime modified = wallTimeOf(info.st_mtim);

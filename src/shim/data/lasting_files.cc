@@ -33,7 +33,7 @@ std::vector<std::string> pathsBelow(const std::string& name, const std::vector<s
 std::string lastingFileIn(const Fd& dir, const std::string& path, int depth, bool is_named,
                           const std::vector<std::string>& skipped) {
   std::string name = path.substr(0, path.find('/'));
-  struct stat info {};
+  struct stat info{};
   if (std::ranges::count(skipped, name) > 0 ||
       ::fstatat(dir.get(), name.c_str(), &info, AT_SYMLINK_NOFOLLOW) != 0 ||
       S_ISSOCK(info.st_mode) || S_ISFIFO(info.st_mode) ||

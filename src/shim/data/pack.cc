@@ -79,7 +79,7 @@ class Packer {
   // `dir` is the result of an open(2) that may just have failed; so is `file` below.
   Result<void> packDirectory(const Fd& dir, const std::string& name, const std::string& path,
                              int depth) {
-    struct stat info {};
+    struct stat info{};
     if (!dir && depth > 0) return skipIfGone(path);
     if (!dir || ::fstat(dir.get(), &info) != 0) return failErrno(errno, path);
     if (depth > packed::kMaxDepth)
@@ -96,7 +96,7 @@ class Packer {
 
   Result<void> packEntry(const Fd& dir, const std::string& name, const std::string& path,
                          int depth) {
-    struct stat info {};
+    struct stat info{};
     if (::fstatat(dir.get(), name.c_str(), &info, AT_SYMLINK_NOFOLLOW) != 0)
       return skipIfGone(path);
     if (S_ISSOCK(info.st_mode)) return {};  // useless without its process
@@ -131,7 +131,7 @@ class Packer {
   }
 
   Result<void> packFile(const Fd& file, const std::string& name, const std::string& path) {
-    struct stat before {};
+    struct stat before{};
     if (!file || ::fstat(file.get(), &before) != 0) return skipIfGone(path);
     const auto size = static_cast<uint64_t>(before.st_size);
     putHeader(packed::kFile, name, before);
@@ -150,7 +150,7 @@ class Packer {
       CCTL_CHECK(flushIfFull());
       done += wanted;
     }
-    struct stat after {};
+    struct stat after{};
     if (::fstat(file.get(), &after) != 0) return failErrno(errno, path);
     if (!is_live_ && (done != size || after.st_size != before.st_size ||
                       after.st_mtim.tv_sec != before.st_mtim.tv_sec ||

@@ -128,7 +128,7 @@ class Unpacker {
 
   // Those of a directory that is entered again. The archive may not have listed it yet.
   EntryAttributes attributesToKeep(const EntryPlace& place) const {
-    struct stat info {};
+    struct stat info{};
     if (::fstatat(place.dir, place.name.c_str(), &info, AT_SYMLINK_NOFOLLOW) == 0)
       return {info.st_mode & 07777, info.st_mtim, info.st_uid, info.st_gid};
     const FileOwner owner = owner_.value_or(FileOwner());

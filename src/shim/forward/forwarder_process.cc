@@ -28,7 +28,7 @@ constexpr uint64_t kForwarderFiles = 1U << 18;
 // The prefix of the abstract socket names for this ROOT. It includes the inode, because containers
 // may share a network and have different directories under one path.
 std::string forwarderPrefix(const char* kind, const std::string& root) {
-  struct stat info {};
+  struct stat info{};
   ::stat(root.c_str(), &info);
   const std::string identity = fmt::format("{} {} {}", root, info.st_dev, info.st_ino);
   return fmt::format("clusterctl-{}-{:.16}-", kind, sha256Hex(identity));

@@ -44,7 +44,7 @@ Result<void> mountWithOwner(const std::string& tree, const OwnerChange& change) 
 }
 
 Result<void> changeOwnerBelow(const std::string& path, const OwnerChange& change) {
-  struct stat info {};
+  struct stat info{};
   if (::lstat(path.c_str(), &info) != 0) return failErrno(errno, path);
   const uid_t uid = info.st_uid == change.from.uid ? change.to.uid : info.st_uid;
   const gid_t gid =

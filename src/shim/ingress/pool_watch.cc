@@ -23,7 +23,7 @@ void PoolWatch::renew(const std::string& name) {
 // Returns the number of its new good answers.
 uint64_t PoolWatch::count(Server& server, const ServerActivity& activity, SteadyTime now) {
   const ServerActivity before = std::exchange(server.counted, activity).value_or(activity);
-  const auto added = [&](uint64_t ServerActivity::*counter) {
+  const auto added = [&](uint64_t ServerActivity::* counter) {
     return activity.*counter - std::min(activity.*counter, before.*counter);
   };
   Silence& silence = server.silence;

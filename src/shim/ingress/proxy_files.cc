@@ -53,7 +53,7 @@ Result<void> pruneIngressSecrets(const std::string& root, const protocol::Ingres
   for (const std::string& digest : ingressSecretFiles(root)) {
     const std::string path =
         paths::join(paths::serviceSecretsDir(root, protocol::kIngressSecrets), digest);
-    struct stat info {};
+    struct stat info{};
     if (std::ranges::count(table.secrets, digest) == 0 && ::stat(path.c_str(), &info) == 0 &&
         WallTime(std::chrono::seconds(info.st_mtime)) + kKeepUnlisted < now)
       CCTL_CHECK(removeTree(path));

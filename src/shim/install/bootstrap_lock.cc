@@ -18,8 +18,8 @@ namespace {
 constexpr Millis kOlderInstallerTime{5'000};
 
 bool isFileAt(const Fd& file, const std::string& path) {
-  struct stat opened {};
-  struct stat named {};
+  struct stat opened{};
+  struct stat named{};
   return ::fstat(file.get(), &opened) == 0 && ::stat(path.c_str(), &named) == 0 &&
          opened.st_dev == named.st_dev && opened.st_ino == named.st_ino;
 }
@@ -29,7 +29,7 @@ bool isFileAt(const Fd& file, const std::string& path) {
 // which gets some time to finish.
 Result<Fd> removePublicLockFile(const std::string& path) {
   auto file = openFile(path, O_RDWR);
-  struct stat info {};
+  struct stat info{};
   if (!file || ::fstat(file->get(), &info) != 0 || (info.st_mode & 077) == 0) return Fd();
   const Deadline deadline = Deadline::in(kOlderInstallerTime);
   while (::flock(file->get(), LOCK_EX | LOCK_NB) != 0 && !deadline.passed()) ::usleep(10'000);

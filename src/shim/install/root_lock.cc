@@ -30,7 +30,7 @@ constexpr std::string_view kBootLine = "boot ";
 // a full disk has room for them.
 void overwriteFacts(const Fd& file, std::string facts) {
   const auto size = static_cast<off_t>(facts.size());
-  struct stat before {};
+  struct stat before{};
   if (::fstat(file.get(), &before) == 0 && before.st_size > size)
     facts.resize(static_cast<size_t>(before.st_size), '\n');
   if (::pwrite(file.get(), facts.data(), facts.size(), 0) < 0) return;

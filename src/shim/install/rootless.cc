@@ -28,7 +28,7 @@ constexpr Millis kLocalAnswerTime{10'000};
 constexpr Millis kBuiltInRestartTime{300'000};
 
 std::optional<User> loginThatOwns(const std::string& path) {
-  struct stat info {};
+  struct stat info{};
   if (::geteuid() != 0 || ::stat(path.c_str(), &info) != 0 || info.st_uid == 0) return std::nullopt;
   const Result<User> user = lookUpUser(std::to_string(info.st_uid));
   return user ? std::optional(*user) : std::nullopt;
@@ -73,7 +73,7 @@ Result<void> passTreeToRoot(const std::string& root, const std::string& below, u
       (is(instance + "log/*") && !isCapturedLogName(below.substr(below.rfind('/') + 1))))
     return {};
 
-  struct stat info {};
+  struct stat info{};
   if (::lstat(path.c_str(), &info) != 0) return {};  // a service has just removed it
   if (S_ISDIR(info.st_mode)) {
     CCTL_TRY(const auto names, listDir(path));

@@ -28,7 +28,7 @@ bool isBareScript(const std::string& path) {
 // Opening /dev/stderr opens the pipe again, which only its owner may do (proc(5)).
 void givePipesTo(const User& user, const Streams& streams) {
   for (const int fd : {streams.out, streams.err}) {
-    struct stat info {};
+    struct stat info{};
     if (::fstat(fd, &info) != 0 || !S_ISFIFO(info.st_mode)) continue;
     [[maybe_unused]] const int given =
         ::fchown(fd, user.uid, user.gid);  // most programs do without

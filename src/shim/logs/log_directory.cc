@@ -51,7 +51,7 @@ class LogWalk {
       const std::string name = std::move(rest.front());
       rest.pop_front();
       const int dir = dirs.empty() ? top_.get() : dirs.back().get();
-      struct stat info {};
+      struct stat info{};
       if (name == "..") {
         if (dirs.empty()) return fail(leadsOut());
         dirs.pop_back();
@@ -141,7 +141,7 @@ void addLogFile(FoundLogFile found, std::vector<FoundLogFile>& files) {
 }  // namespace
 
 LogDirectory::LogDirectory(std::string path) : path_(std::move(path)) {
-  struct stat info {};
+  struct stat info{};
   if (::stat(path_.c_str(), &info) != 0) return;
   User unnamed;
   unnamed.uid = info.st_uid;
@@ -162,7 +162,7 @@ FoundLogFiles LogDirectory::find(const std::string& pattern) const {
   bool has_more = false;
   for (const std::string& name : walk.expand(pattern)) {
     Result<Fd> file = walk.open(name, S_IFREG);
-    struct stat info {};
+    struct stat info{};
     if (!file && found.skipped.size() < kMostFiles)
       found.skipped.emplace_back(name, "skipped: " + file.error().message);
     if (!file || !*file || ::fstat(file->get(), &info) != 0 || !S_ISREG(info.st_mode)) continue;

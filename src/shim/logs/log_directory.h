@@ -17,7 +17,7 @@ namespace cctl::shim {
 struct FoundLogFile {
   std::string name;  // relative to the directory
   Fd file;
-  struct stat info {};
+  struct stat info{};
 };
 
 struct FoundLogFiles {

@@ -11,7 +11,7 @@
 namespace cctl::shim {
 
 bool isExecutableFile(const std::string& path) {
-  struct stat info {};
+  struct stat info{};
   return ::stat(path.c_str(), &info) == 0 && S_ISREG(info.st_mode) && (info.st_mode & 0111) != 0;
 }
 

@@ -12,7 +12,7 @@
 namespace cctl::shim {
 
 bool hasHandoverMark(const std::string& root, const protocol::InstanceRef& ref) {
-  struct stat info {};
+  struct stat info{};
   return ::lstat(paths::handoverMark(root, ref.service, ref.index).c_str(), &info) == 0;
 }
 

@@ -12,7 +12,7 @@ namespace cctl::shim {
 namespace {
 
 bool isOpenToOthers(const std::string& path) {
-  struct stat info {};
+  struct stat info{};
   return ::stat(path.c_str(), &info) == 0 && (info.st_mode & 077) != 0;
 }
 

@@ -188,7 +188,7 @@ class ContainerTree final : public ProcessTree {
 
   // Setting its container up does not count.
   bool isYoungerThan(Millis age) const {
-    struct stat info {};
+    struct stat info{};
     if (::stat(runnerPath(holderPid(), layout::kPidFile).c_str(), &info) != 0) return true;
     const WallTime started = wallTimeOf(info.st_mtim);
     return std::chrono::abs(host_.loop.clock().wall() - started) < age;

@@ -24,7 +24,7 @@ constexpr Millis kTreeAwaitsInstance{60'000};
 using TreeId = std::pair<dev_t, ino_t>;
 
 std::optional<TreeId> treeIdOf(const std::string& path) {
-  struct stat info {};
+  struct stat info{};
   if (::stat(path.c_str(), &info) != 0) return std::nullopt;
   return TreeId(info.st_dev, info.st_ino);
 }

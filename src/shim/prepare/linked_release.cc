@@ -80,8 +80,8 @@ Result<void> ensureSymbolicLink(const std::string& target, const std::string& pa
 Result<void> ensureHardLink(const LinkPlan& plan, const std::string& file, uint64_t& drift) {
   const std::string source = paths::join(plan.release_dir, file);
   const std::string path = paths::join(plan.tree, file);
-  struct stat original {};
-  struct stat linked {};
+  struct stat original{};
+  struct stat linked{};
   if (::lstat(source.c_str(), &original) != 0) return removeTree(path);
   if (::lstat(path.c_str(), &linked) == 0 && linked.st_ino == original.st_ino) return {};
   CCTL_CHECK(clearLinkPath(path));

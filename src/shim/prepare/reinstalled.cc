@@ -33,7 +33,7 @@ void recreateAutoAccounts(const std::string& root) {
   if (::geteuid() != 0) return;
   for (const protocol::InstanceRef& ref : instancesOnDisk(root)) {
     const std::string user = lastUserOf(root, ref);
-    struct stat info {};
+    struct stat info{};
     if (!isAutoAccount(user) || findUser(user) ||
         ::stat(paths::logDir(root, ref.service, ref.index).c_str(), &info) != 0 || info.st_uid == 0)
       continue;
@@ -50,7 +50,7 @@ Result<void> followRenumberedUser(const std::string& root, const protocol::Gener
   CCTL_TRY(const std::optional<User> user, userOf(spec));
   const auto generation = static_cast<uint64_t>(spec.generation);
   const std::string run = paths::generationRunDir(root, spec.service, spec.index, generation);
-  struct stat info {};
+  struct stat info{};
   if (!user || ::lstat(run.c_str(), &info) != 0 ||
       (info.st_uid == user->uid && info.st_gid == user->gid))
     return {};

@@ -82,7 +82,7 @@ void SeriesStore::writeStep(const std::string& name, const Step& step) const {
 void SeriesStore::prune(WallTime now) const {
   std::vector<std::pair<WallTime, std::string>> files;
   for (const std::string& name : listDir(dir_).value_or(std::vector<std::string>())) {
-    struct stat info {};
+    struct stat info{};
     const std::string path = paths::join(dir_, name);
     if (::lstat(path.c_str(), &info) == 0)
       files.emplace_back(std::chrono::seconds(info.st_mtime), path);

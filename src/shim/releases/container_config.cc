@@ -28,14 +28,14 @@ Result<void> writeContainerConfig(const ContainerSettings& settings, const std::
   // Overwrite a mounted file in place. After a rename, the container would still see the old one.
   CCTL_CHECK(settings.config_mounts.contains(file.path) ? overwriteInPlace(path, file.content, mode)
                                                         : replaceFile(path, file.content, mode));
-  struct stat dir {};
+  struct stat dir{};
   if (::stat(conf_dir.c_str(), &dir) != 0 || ::lchown(path.c_str(), dir.st_uid, dir.st_gid) != 0)
     return failErrno(errno, path);
   return {};
 }
 
 Result<void> giveConfigTo(const User& user, const std::string& path) {
-  struct stat info {};
+  struct stat info{};
   if (::lstat(path.c_str(), &info) != 0 || ::lchown(path.c_str(), user.uid, user.gid) != 0)
     return errno == ENOENT ? Result<void>() : failErrno(errno, path);
   if (!S_ISDIR(info.st_mode)) return {};

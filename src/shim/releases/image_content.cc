@@ -32,7 +32,7 @@ Result<void> copyImageFile(const std::string& from, const std::string& to) {
 }  // namespace
 
 bool isStandInFor(const protocol::ReleaseFile& content, const std::string& path) {
-  struct stat info {};
+  struct stat info{};
   return ::lstat(path.c_str(), &info) == 0 && S_ISREG(info.st_mode) &&
          info.st_size == static_cast<off_t>(content.size) &&
          ::getxattr(path.c_str(), kMetacopyAttribute, nullptr, 0) >= 0;
@@ -68,7 +68,7 @@ Result<void> createStandIn(TreeCursor& tree, const ImageEntry& entry, uint64_t s
   const Fd file(::openat(dir, name, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, entry.mode & 0777));
   const int fd = file.get();
   const std::array<timespec, 2> times{{{entry.modified, 0}, {entry.modified, 0}}};
-  struct stat info {};
+  struct stat info{};
   if (!file || ::fsetxattr(fd, kMetacopyAttribute, "", 0, 0) != 0 ||
       ::ftruncate(fd, static_cast<off_t>(size)) != 0 || ::fstat(fd, &info) != 0 ||
       ((info.st_uid != entry.uid || info.st_gid != entry.gid) &&
@@ -101,7 +101,7 @@ Result<void> unshareContent(const ReleaseManifest& release, const std::string& d
   std::vector<std::string> shared;
   for (const protocol::ReleaseFile& file : release.files) {
     std::string path = paths::join(dir, file.path);
-    struct stat info {};
+    struct stat info{};
     if (::lstat(path.c_str(), &info) != 0 || !S_ISREG(info.st_mode) || info.st_nlink == 1) continue;
     CCTL_CHECK(makeDirs(scratch));
     CCTL_CHECK(copyImageFile(path, paths::join(scratch, std::to_string(shared.size()))));

@@ -48,7 +48,7 @@ std::string linkTargetAt(const std::string& path) {
 // each call updates the ctime that verification watches. The owner comes first, because chown(2)
 // clears set-ID bits and capabilities.
 bool applyAttributes(const ImageEntry& entry, const char* path) {
-  struct stat info {};
+  struct stat info{};
   if (::lstat(path, &info) != 0) return errno == ENOENT;
   const bool has_owner = info.st_uid == entry.uid && info.st_gid == entry.gid;
   if (!has_owner && ::lchown(path, entry.uid, entry.gid) != 0) return false;
@@ -156,8 +156,8 @@ class RootBuilder {
 
   Result<void> ensureLink(const ImageEntry& entry, const std::string& source) const {
     const std::string path = pathOf(entry);
-    struct stat original {};
-    struct stat linked {};
+    struct stat original{};
+    struct stat linked{};
     if (::lstat(source.c_str(), &original) != 0) return {};  // the verification reports that
     if (::lstat(path.c_str(), &linked) == 0) {
       if (linked.st_ino == original.st_ino) return {};
@@ -242,7 +242,7 @@ Result<void> ensureImageRoot(const ReleaseManifest& release, const std::string& 
   CCTL_TRY(const Fd top, openFile(dir, O_RDONLY | O_DIRECTORY));
   // Close the directory to the host's users. They must not reach set-ID programs, or files that
   // happen to have their uid.
-  struct stat info {};
+  struct stat info{};
   if (::flock(top.get(), LOCK_EX) != 0 || ::fstat(top.get(), &info) != 0 ||
       ((info.st_mode & 077) != 0 && ::fchmod(top.get(), 0500) != 0))
     return failErrno(errno, dir);

@@ -14,7 +14,7 @@ constexpr uint64_t kMostReservedInodes = 20'000;
 }  // namespace
 
 Result<FreeSpace> freeSpaceOf(const std::string& dir) {
-  struct statvfs disk {};
+  struct statvfs disk{};
   if (::statvfs(dir.c_str(), &disk) != 0) return failErrno(errno, dir);
   return FreeSpace{.bytes = uint64_t{disk.f_bavail} * disk.f_frsize, .block_size = disk.f_frsize};
 }
@@ -33,7 +33,7 @@ uint64_t countDirectories(const ReleaseManifest& release) {
 
 Result<void> checkInodeRoom(const std::string& dir, const ReleaseManifest& release, uint64_t needed,
                             InodeUse use) {
-  struct statvfs disk {};
+  struct statvfs disk{};
   if (::statvfs(dir.c_str(), &disk) != 0) return failErrno(errno, dir);
   if (disk.f_files == 0) return {};  // Btrfs has no limit
   const uint64_t reserve =

@@ -12,7 +12,7 @@ constexpr size_t kCostOfStat = 4U << 10U;  // as bytes of a budget
 
 // All zero for a missing file.
 struct stat statusAt(TreeCursor::Entry entry) {
-  struct stat info {};
+  struct stat info{};
   if (::fstatat(entry.dir, entry.name, &info, AT_SYMLINK_NOFOLLOW) != 0) return {};
   return info;
 }

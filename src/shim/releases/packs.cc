@@ -75,7 +75,7 @@ void removePack(const std::string& root, const std::string& service) {
 
 void removeStalePacks(const std::string& root, WallTime now) {
   for (const std::string& path : packPaths(root, "")) {
-    struct stat info {};
+    struct stat info{};
     if (::lstat(path.c_str(), &info) == 0 &&
         now - WallTime(std::chrono::seconds(info.st_mtime)) > kPackLifetime)
       ::unlink(path.c_str());

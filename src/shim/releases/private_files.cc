@@ -16,7 +16,7 @@ namespace {
 Result<void> grantFile(const ReleaseManifest& release, const protocol::ReleaseFile& file,
                        const std::string& path, gid_t group) {
   const mode_t mode = installedMode(file, /*is_private=*/true);
-  struct stat before {};
+  struct stat before{};
   // The verification reports a file that is missing or of another kind.
   if (::lstat(path.c_str(), &before) != 0 || !S_ISREG(before.st_mode) ||
       ((before.st_mode & S_IRWXO) == 0 && before.st_gid == group))
@@ -26,7 +26,7 @@ Result<void> grantFile(const ReleaseManifest& release, const protocol::ReleaseFi
     CCTL_TRY(const std::string content, readFile(path, file.size + 1));
     CCTL_CHECK(replaceFile(path, content, mode));
   }
-  struct stat after {};
+  struct stat after{};
   if (::lchown(path.c_str(), static_cast<uid_t>(-1), group) != 0 ||
       ::chmod(path.c_str(), mode) != 0 || ::lstat(path.c_str(), &after) != 0)
     return failErrno(errno, path);

@@ -21,9 +21,9 @@ std::string serviceDirOf(const std::string& release_dir) {
 
 // The link is relative, and a repair renames files from the service's directory into the image.
 bool canLinkImagesFrom(const std::string& service_dir, const std::string& images) {
-  struct stat own {};
-  struct stat shared {};
-  struct stat linked {};
+  struct stat own{};
+  struct stat shared{};
+  struct stat linked{};
   return ::stat(service_dir.c_str(), &own) == 0 && ::stat(images.c_str(), &shared) == 0 &&
          ::stat(paths::join(service_dir, paths::kSharedImagesFromService).c_str(), &linked) == 0 &&
          own.st_dev == shared.st_dev && linked.st_ino == shared.st_ino;

@@ -58,7 +58,7 @@ std::string readRange(const Fd& file, off_t offset, size_t size) {
 }
 
 std::vector<std::string> lastOutputLines(const Fd& file) {
-  struct stat info {};
+  struct stat info{};
   if (::fstat(file.get(), &info) != 0) return {};
   const std::string text =
       readRange(file, std::max<off_t>(info.st_size - kMaxLastBytes, 0), kMaxLastBytes);
@@ -259,7 +259,7 @@ bool Runs::sweepService(const std::string& service) {
   std::multimap<std::pair<time_t, long>, std::string> results;  // oldest first
   for (const std::string& name : *names) {
     const std::string dir = paths::join(parent, name);
-    struct stat info {};
+    struct stat info{};
     if (name.starts_with(kDiscarded)) {
       removeInBackground(dir);
     } else if (isInProgress(dir)) {

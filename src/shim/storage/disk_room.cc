@@ -17,10 +17,10 @@ struct FreeSpace {
 
 FreeSpace freeSpaceAt(std::string dir) {
   constexpr uint64_t kLargestReserve = 512 << 20;
-  struct stat info {};
+  struct stat info{};
   while (::stat(dir.c_str(), &info) != 0 && dir.size() > 1)
     dir.erase(std::max<size_t>(dir.rfind('/'), 1));
-  struct statvfs disk {};
+  struct statvfs disk{};
   if (::statvfs(dir.c_str(), &disk) != 0 || disk.f_blocks == 0)
     return {info.st_dev, UINT64_MAX >> 8};  // a file system of unknown size counts as large enough
   return {info.st_dev, disk.f_bavail * disk.f_frsize,

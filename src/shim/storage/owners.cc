@@ -39,7 +39,7 @@ struct OwnerChange {
 Result<void> changeTree(const Fd& entry, const std::string& path, const OwnerChange& change,
                         dev_t device, int depth) {
   if (depth > kDeepestOwnedDir) return fail(Code::kRefused, "{} is nested too deeply", path);
-  struct stat info {};
+  struct stat info{};
   if (::fstat(entry.get(), &info) != 0) return failErrno(errno, path);
   if (depth > 0 && info.st_dev != device && change.disks == Disks::kOnlyItsOwn) return {};
   const Fd dir(
@@ -81,14 +81,14 @@ Result<void> passAllFiles(const std::string& dir, OwnerIds to) {
 }
 
 std::optional<OwnerIds> ownerOfDir(const std::string& path) {
-  struct stat info {};
+  struct stat info{};
   if (::stat(path.c_str(), &info) != 0 || !S_ISDIR(info.st_mode)) return std::nullopt;
   return OwnerIds{info.st_uid, info.st_gid};
 }
 
 // A link in the place of a volume, as from an archive, leads to files that are not the service's.
 std::optional<OwnerIds> ownerOfPlace(const StoragePlace& place) {
-  struct stat info {};
+  struct stat info{};
   if (!place.is_mount && ::lstat(place.path.c_str(), &info) == 0 && S_ISLNK(info.st_mode))
     return std::nullopt;
   return ownerOfDir(place.path);

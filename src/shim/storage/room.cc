@@ -78,7 +78,7 @@ class RoomCounter {
           tree.pending.push_back(mount.point);
       return;
     }
-    struct stat info {};
+    struct stat info{};
     if (::lstat(path.c_str(), &info) != 0) return;
     if ((S_ISDIR(info.st_mode) || info.st_nlink > 1) &&
         !seen_.emplace(info.st_dev, info.st_ino).second)

@@ -51,7 +51,7 @@ Result<void> checkReplaceable(const CopyTarget& to, bool imports) {
 }
 
 std::optional<FileOwner> ownerUnlessRoot(const std::string& dir) {
-  struct stat info {};
+  struct stat info{};
   if (::lstat(dir.c_str(), &info) != 0 || info.st_uid == 0) return std::nullopt;
   return FileOwner{info.st_uid, info.st_gid};
 }
@@ -93,7 +93,7 @@ Result<CopyTarget> copyTargetOf(const std::string& root, const protocol::Instanc
   const std::string data = paths::dataDir(root, service, index);
   CopyTarget to{volume.empty() ? data : paths::join(data, volume)};
   const std::string mount = mountIdOf(exists(to.dir) ? to.dir : data);
-  struct stat info {};
+  struct stat info{};
   to.in_place = (::lstat(to.dir.c_str(), &info) == 0 && !S_ISDIR(info.st_mode)) ||
                 (!mount.empty() && mount != mountIdOf(paths::instanceDir(root, service, index)));
   to.staging_prefix = to.in_place ? paths::incomingDirInside(to.dir) + "-"

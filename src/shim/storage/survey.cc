@@ -47,7 +47,7 @@ class Surveyor {
   void inspect(StoragePlace& place) {
     // This comes first, because it triggers an automount.
     const bool has_files = hasAnyFile(place.path, inotify_);
-    struct statx info {};
+    struct statx info{};
     if (::statx(AT_FDCWD, place.path.c_str(), 0, STATX_INO | STATX_BTIME, &info) != 0) return;
     place.created = false;
     place.inode = info.stx_ino;
@@ -92,7 +92,7 @@ class Surveyor {
 }  // namespace
 
 bool hasAnyFile(const std::string& path, int inotify) {
-  struct stat info {};
+  struct stat info{};
   if (::stat(path.c_str(), &info) != 0) {
     for (std::string parent = path; parent.size() > 1;) {
       parent.erase(std::max<size_t>(parent.rfind('/'), 1));

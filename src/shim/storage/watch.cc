@@ -30,7 +30,7 @@ bool hasEmptyPlace(const StorageRecord& record) {
 
 // All zero if it fails.
 struct statvfs figuresOf(const std::string& path) {
-  struct statvfs figures {};
+  struct statvfs figures{};
   return ::statvfs(path.c_str(), &figures) == 0 ? figures : decltype(figures){};
 }
 
@@ -172,7 +172,7 @@ std::optional<DiskUse> StorageWatch::measureRemote(const std::string& point) {
   };
   const auto done = [&disk, point](const Result<std::string>& bytes) {
     disk.worker.reset();
-    struct statvfs figures {};
+    struct statvfs figures{};
     if (bytes) std::memcpy(&figures, bytes->data(), sizeof figures);
     disk.use = diskUseOf(point, figures);
   };

@@ -39,7 +39,7 @@ enum class CopyOutcome { kDone, kNotReady, kFailed };
 // The service owns `dir`, so the new file is created exclusively.
 CopyOutcome copyStoredCore(const std::string& dir, const CrashedProcess& process,
                            const StoredCore& stored) {
-  struct stat info {};
+  struct stat info{};
   const auto from = openPlainFile(AT_FDCWD, stored.path, info);
   if (!from || ::flock(from->get(), LOCK_EX) != 0) return CopyOutcome::kFailed;
   if (wasCopied(dir, process, stored)) return CopyOutcome::kDone;
@@ -79,7 +79,7 @@ bool awaitAndCopyCore(const std::string& dir, const CrashedProcess& process,
 int startCopyFromCollector(const std::string& root, const CorePattern& pattern,
                            const CrashedProcess& process) {
   const std::string dir = paths::coreDir(root, process.ref.service, process.ref.index);
-  struct stat owner {};
+  struct stat owner{};
   if (!pattern.piped() || process.core_limit == 0 || ::stat(dir.c_str(), &owner) != 0) return -1;
   const WallTime now = SystemClock().wall();
   const WantedCore wanted{.pid = process.pid,

@@ -93,7 +93,7 @@ std::optional<StoredCore> findStoredCore(const WantedCore& wanted) {
   for (const auto& [collector, dir] : kCollectorStores)
     for (const std::string& name : listDir(dir).value_or(std::vector<std::string>())) {
       const std::string path = paths::join(dir, name);
-      struct stat info {};
+      struct stat info{};
       if (name.find(pid) == std::string::npos || ::lstat(path.c_str(), &info) != 0) continue;
       auto core = matchStoredCore(collector, name, timeOfKeptFile(std::nullopt, info), wanted);
       if (!core) continue;

@@ -25,7 +25,7 @@ constexpr Millis kCoredumpctlSilence{300'000};
 using CoreSink = std::function<bool(std::string_view)>;
 
 uint64_t freeBytesBeside(int file) {
-  struct statvfs disk {};
+  struct statvfs disk{};
   return ::fstatvfs(file, &disk) == 0 ? disk.f_bavail * disk.f_frsize : 0;
 }
 

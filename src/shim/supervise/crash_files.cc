@@ -39,7 +39,7 @@ struct CrashFile {
   std::string name;
   Fd dir;
   Fd file;
-  struct stat info {};
+  struct stat info{};
 };
 
 std::optional<CrashFile> openCrashFile(const std::string& dir, const std::string& name) {
@@ -59,7 +59,7 @@ std::vector<std::string> namesOrNone(const std::string& dir) {
 
 // The owner of its core directory.
 std::optional<uid_t> uidOfInstance(const std::string& root, const protocol::InstanceRef& ref) {
-  struct stat info {};
+  struct stat info{};
   if (::stat(paths::coreDir(root, ref.service, ref.index).c_str(), &info) != 0) return std::nullopt;
   return info.st_uid;
 }
@@ -127,7 +127,7 @@ bool moveByCopy(const CrashFile& found, const std::string& dir, const std::strin
 
 // The copy may take half of the free space.
 bool hasRoomForCopy(const CrashFile& found, const std::string& dir) {
-  struct statvfs disk {};
+  struct statvfs disk{};
   return ::statvfs(dir.c_str(), &disk) == 0 &&
          static_cast<uint64_t>(found.info.st_blocks) * 512 <= disk.f_bavail * disk.f_frsize / 2;
 }
@@ -171,7 +171,7 @@ struct KeptFile {
 std::vector<KeptFile> keptFilesIn(const std::string& dir, bool are_reports) {
   std::vector<KeptFile> kept;
   for (const std::string& name : namesOrNone(dir)) {
-    struct stat info {};
+    struct stat info{};
     const auto parsed = are_reports ? parseReportFileName(name) : parseCoreFileName(name);
     if (parsed && ::lstat(paths::join(dir, name).c_str(), &info) == 0)
       kept.push_back({timeOfKeptFile(parsed, info), dir, name});

@@ -83,19 +83,19 @@ void checkCValues() {
   static_assert(CLUSTERCTL_READY == 0 && CLUSTERCTL_UNHEALTHY == 1);
   static_assert(CLUSTERCTL_DRAINING == 2 && CLUSTERCTL_OTHER == 3);
   static_assert(CLUSTERCTL_FROM_SOCKET == 0 && CLUSTERCTL_FROM_FILE == 1);
-  has<const char * clusterctl_port::*>(&clusterctl_port::name);
+  has<const char* clusterctl_port::*>(&clusterctl_port::name);
   has<uint16_t clusterctl_port::*>(&clusterctl_port::port);
 
   using CEndpoint = clusterctl_endpoint;
   for (const auto text :
        {&CEndpoint::instance, &CEndpoint::host, &CEndpoint::address, &CEndpoint::version})
-    has<const char * CEndpoint::*>(text);
+    has<const char* CEndpoint::*>(text);
   has<int CEndpoint::*>(&CEndpoint::state);
   has<const clusterctl_port * CEndpoint::*>(&CEndpoint::ports);
   has<size_t CEndpoint::*>(&CEndpoint::port_count);
 
   using CService = clusterctl_service;
-  has<const char * CService::*>(&CService::name);
+  has<const char* CService::*>(&CService::name);
   for (const auto number : {&CService::known, &CService::confirmed, &CService::source})
     has<int CService::*>(number);
   has<uint64_t CService::*>(&CService::revision);

@@ -37,9 +37,7 @@ std::vector<MutantTrial> commandMutants() {
       {"check for crashes before the commit",
        withEachHost([](FakeHost& host) { host.hides_restarts = true; }),
        "$ deploy front 2; wait 1800; crash host1 front"},
-      {"recognize the data", withEachHost([](FakeHost& host) {
-         host.noted.insert({"db", 0});
-       }),
+      {"recognize the data", withEachHost([](FakeHost& host) { host.noted.insert({"db", 0}); }),
        "$ migrate db/0 host4; wait 9000; wipe host4; boot host4; wait 9000; $ apply db"},
       {"remember superseded files",
        {.sabotage = [](World& world) { world.registers.erase("superseded"); }},

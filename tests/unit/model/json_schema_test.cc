@@ -54,9 +54,8 @@ Keys acceptedKeys(std::string_view kind, const Embed& embed, Value map) {
 // Returns the number of maps that it compared.
 int compareKeys(std::string_view kind, const Value& schema, const Embed& embed) {
   const auto below = [&](const Value& child, const std::string& key) {
-    return compareKeys(kind, child, [&](const Value& value) {
-      return embed(Value::object({{key, value}}));
-    });
+    return compareKeys(kind, child,
+                       [&](const Value& value) { return embed(Value::object({{key, value}})); });
   };
   int maps = 0;
   for (const Value& choice : schema.value("anyOf", Value::array()))

@@ -15,7 +15,7 @@ namespace {
 struct SparseCopy {
   Fd file{::memfd_create("copy", MFD_CLOEXEC)};
   size_t sent = 0;
-  struct stat info {};
+  struct stat info{};
 };
 
 // Of a file of `size` bytes, in which only `content` at `offset` is no hole.

@@ -255,9 +255,8 @@ TEST_CASE("alerts: a threshold must be exceeded for its whole duration") {
   AlertWorld world;
   const auto after = [&](int seconds, uint64_t used) {
     world.now += std::chrono::seconds(seconds);
-    world.cluster.model().updateHost(HostName("host3"), [&](HostView& host) {
-      host.figures = {0, 1, 100, used, 100};
-    });
+    world.cluster.model().updateHost(
+        HostName("host3"), [&](HostView& host) { host.figures = {0, 1, 100, used, 100}; });
     return world.turn();
   };
   CHECK(after(0, 95).empty());
@@ -363,9 +362,8 @@ TEST_CASE_FIXTURE(AlertWorld,
 
 TEST_CASE_FIXTURE(AlertWorld, "alerts: an outage that comes and goes with crashes pages once") {
   pageForProblems();
-  cluster.model().updateHost(HostName("host1"), [&](HostView& host) {
-    host.instances.front().crashes = {5, now};
-  });
+  cluster.model().updateHost(HostName("host1"),
+                             [&](HostView& host) { host.instances.front().crashes = {5, now}; });
   cluster.setState("web", 0, protocol::InstanceState::kBackoff);
   Messages messages;
   for (int i = 0; i < 6; ++i) {

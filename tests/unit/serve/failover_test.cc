@@ -154,9 +154,7 @@ TEST_CASE("failover: edits of the manifest are not applied") {
 
 TEST_CASE("failover: during an unfinished rollout an instance keeps its published version") {
   World world = failoverWorld();
-  run(world, deploy("svc", "2"),
-      atStep(
-          "start", [](Process& process) { process.kill(); }, 2));
+  run(world, deploy("svc", "2"), atStep("start", [](Process& process) { process.kill(); }, 2));
   REQUIRE(world.serving("svc") == Texts{"host4 2", "host5 1"});
   loseHost(world, 4);
   mustRun(world, failOverAs(1, world));

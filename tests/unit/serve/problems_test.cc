@@ -493,9 +493,8 @@ TEST_CASE_FIXTURE(ThreeInstances, "a member that its full disk stops is one crit
   cluster.model().updateHost(
       HostName("host3"), [](HostView& host) { host.figures.disks = {{.total = 100, .free = 0}}; });
   const auto fault_with = [&](const ops::Remedies& next) {
-    cluster.model().updateMaster([&](MasterView& master) {
-      master.unusable_members["host3"] = {"why", {}, next};
-    });
+    cluster.model().updateMaster(
+        [&](MasterView& master) { master.unusable_members["host3"] = {"why", {}, next}; });
     return problems();
   };
   CHECK(fault_with(ops::forWipedMember(HostName("host3"), true)) ==

@@ -84,7 +84,7 @@ TEST_CASE("archive: owners are kept by name, or else by number") {
   CHECK(accounts.numberOf("bad", 5) == 5);
   const TempDir dir;
   REQUIRE(unpackBytes(dir, archiveOf(emptyFileEntry("a"))));
-  struct stat info {};
+  struct stat info{};
   REQUIRE(::stat((dir / "tree/a").c_str(), &info) == 0);
   const bool is_root = ::geteuid() == 0;
   CHECK(info.st_uid == (is_root ? 700 : ::geteuid()));

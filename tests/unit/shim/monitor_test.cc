@@ -49,10 +49,7 @@ TEST_CASE("monitor: the sampler keeps one hour, and samples only while it record
   EventLoop loop(clock);
   int samples = 0;
   UsageSampler sampler(
-      loop, "/",
-      [] {
-        return std::vector<UsageSampler::MainProcess>{{{"a", 0}, ::getpid()}};
-      },
+      loop, "/", [] { return std::vector<UsageSampler::MainProcess>{{{"a", 0}, ::getpid()}}; },
       [&](const protocol::HostSample&) { ++samples; });
   const auto pass = [&](int intervals) {
     loop.turn(Millis(0));
@@ -96,8 +93,7 @@ TEST_CASE("monitor: an instance's counters do not fall when one of its processes
   while (std::clock() < CLOCKS_PER_SEC / 10) continue;
   constexpr int kNoProcess = 1 << 30;
   std::vector<UsageSampler::MainProcess> running{{{"a", 0}, ::getpid()}, {{"a", 0}, kNoProcess}};
-  UsageSampler sampler(
-      loop, "/", [&] { return running; }, [](const protocol::HostSample&) {});
+  UsageSampler sampler(loop, "/", [&] { return running; }, [](const protocol::HostSample&) {});
   sampler.setRecording(true);
   loop.turn(Millis(0));
   const auto sample = [&] {
@@ -115,8 +111,7 @@ TEST_CASE("monitor: an instance that no longer runs keeps its usage history") {
   ManualClock clock;
   EventLoop loop(clock);
   std::vector<UsageSampler::MainProcess> running{{{"a", 0}, ::getpid()}};
-  UsageSampler sampler(
-      loop, "/", [&] { return running; }, [](const protocol::HostSample&) {});
+  UsageSampler sampler(loop, "/", [&] { return running; }, [](const protocol::HostSample&) {});
   sampler.setRecording(true);
   loop.turn(Millis(0));
   for (int interval = 0; interval < 5; ++interval) {

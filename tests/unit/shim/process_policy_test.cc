@@ -84,19 +84,13 @@ TEST_CASE("policy: wrong commands, paths and ports in a spec are rejected") {
   REQUIRE(checkSpec(minimalGeneration()));
   const std::vector<void (*)(Spec&)> mistakes = {
       [](Spec& spec) { spec.check = protocol::TimedCommand(); },
-      [](Spec& spec) {
-        spec.pre_start = protocol::TimedCommand{{"x"}, Millis(0)};
-      },
+      [](Spec& spec) { spec.pre_start = protocol::TimedCommand{{"x"}, Millis(0)}; },
       [](Spec& spec) { spec.reload = protocol::TimedCommand{{""}}; },
       [](Spec& spec) { spec.reload_signal = 65; },
-      [](Spec& spec) {
-        spec.schedule = protocol::JobSchedule{"@daily", "", Millis(0)};
-      },
+      [](Spec& spec) { spec.schedule = protocol::JobSchedule{"@daily", "", Millis(0)}; },
       [](Spec& spec) { spec.workdir = "../elsewhere"; },
       [](Spec& spec) { spec.shared = {"/uploads"}; },
-      [](Spec& spec) {
-        spec.shared = {"var", "var/log"};
-      },
+      [](Spec& spec) { spec.shared = {"var", "var/log"}; },
       [](Spec& spec) { spec.no_release = true, spec.workdir = "."; },
       [](Spec& spec) { spec.udp_ports = {"undeclared"}; },
       [](Spec& spec) { spec.ports["dns"] = 53, spec.udp_ports = spec.sockets = {"dns"}; },

@@ -23,7 +23,7 @@ TEST_CASE("the advice for systemd-coredump leaves the core readable only by its 
            fmt::format("umask 0; PATH={}:$PATH; {}", tools.path(), advice.substr(prefix.size()))})
           .out;
   const std::string core = printed.substr(0, printed.find('\n'));
-  struct stat info {};
+  struct stat info{};
   REQUIRE(::stat(core.c_str(), &info) == 0);
   CHECK((info.st_mode & 0777U) == 0600U);
   CHECK(readFile(core).value_or("") == "coredumpctl dump 42\n");

@@ -218,8 +218,7 @@ TEST_CASE_FIXTURE(Replicated, "serving: a lapse after the watch") {
   }
   SUBCASE("passes if it is short") {
     adjust = {};
-    RunOptions options = atStep(
-        "stop", [&](Process&) { failChecks(world, world.host(1)); }, 2);
+    RunOptions options = atStep("stop", [&](Process&) { failChecks(world, world.host(1)); }, 2);
     Millis heals_at = Millis::max();
     options.wait_until = [&](Millis until) {
       FakeGeneration& first = world.host(1).instances.at({"svc", 0}).generations.rbegin()->second;
