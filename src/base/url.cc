@@ -37,8 +37,7 @@ std::string percentEncoded(std::string_view text) {
   std::string encoded;
   for (const char c : text) {
     const auto byte = static_cast<unsigned char>(c);
-    const bool is_safe =
-        std::isalnum(byte) != 0 || std::string_view("-._~").find(c) != std::string_view::npos;
+    const bool is_safe = std::isalnum(byte) != 0 || std::string_view("-._~").contains(c);
     encoded += is_safe ? std::string{c} : fmt::format("%{:02X}", byte);
   }
   return encoded;
@@ -63,12 +62,12 @@ Result<std::string> percentDecoded(std::string_view text, char plus) {
 }
 
 std::string Authority::text() const {
-  const std::string name = host.find(':') == std::string::npos ? host : "[" + host + "]";
+  const std::string name = !host.contains(':') ? host : "[" + host + "]";
   return port ? fmt::format("{}:{}", name, *port) : name;
 }
 
 Result<Authority> parseAuthority(std::string_view text) {
-  const bool bracketed = text.starts_with('[') && text.find(']') != std::string_view::npos;
+  const bool bracketed = text.starts_with('[') && text.contains(']');
   const size_t end = bracketed ? text.find(']') + 1 : std::min(text.find(':'), text.size());
   Authority authority{foldedUrlPart(bracketed ? text.substr(1, end - 2) : text.substr(0, end))};
   const std::string& host = authority.host;
@@ -93,7 +92,7 @@ Result<Url> parseUrl(std::string_view text) {
     return fail(Code::kBadInput, "the URL must be printable ASCII without spaces");
   text = text.substr(0, text.find('#')).substr(text.find("//") + 2);
   const size_t end = std::min(text.find_first_of("/?"), text.size());
-  if (text.substr(0, end).find('@') != std::string_view::npos)
+  if (text.substr(0, end).contains('@'))
     return fail(Code::kBadInput, "the URL must not contain a user name or a password");
   CCTL_TRY(url.authority, parseAuthority(text.substr(0, end)));
   if (url.authority.port == 0) return fail(Code::kBadInput, "the port must not be 0");

@@ -64,8 +64,7 @@ std::string Advice::in(std::string text, AdviceIn where) const {
   for (size_t at = text.find(kProgram); at != std::string::npos; at = text.find(kProgram, at)) {
     const char before = at == 0 ? '\n' : text[at - 1];
     at += kProgram.size();
-    if (openers.find(before) == std::string_view::npos ||
-        !beginsWithCommand(std::string_view(text).substr(at)))
+    if (!openers.contains(before) || !beginsWithCommand(std::string_view(text).substr(at)))
       continue;
     text.insert(at, option_);
     at += option_.size();

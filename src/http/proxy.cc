@@ -24,7 +24,7 @@ std::string firstVariable(std::initializer_list<const char*> names) {
 // One character per bit. Empty if it is not an IP address.
 std::string addressBits(const std::string& text) {
   std::array<unsigned char, sizeof(in6_addr)> bytes{};
-  const bool is_v6 = text.find(':') != std::string::npos;
+  const bool is_v6 = text.contains(':');
   if (::inet_pton(is_v6 ? AF_INET6 : AF_INET, text.c_str(), bytes.data()) != 1) return "";
   return fmt::format("{:08b}", fmt::join(bytes.begin(), bytes.begin() + (is_v6 ? 16 : 4), ""));
 }
@@ -64,7 +64,7 @@ Result<Proxy> parseProxy(std::string_view text) {
   Proxy proxy;
   if (const size_t at = text.rfind('@'); at != std::string_view::npos) {
     CCTL_TRY(std::string login, percentDecoded(text.substr(0, at)));
-    if (login.find(':') == std::string::npos) login += ':';
+    if (!login.contains(':')) login += ':';
     proxy.authorization = "Basic " + base64Encode(login);
     text.remove_prefix(at + 1);
   }

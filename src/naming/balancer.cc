@@ -148,7 +148,7 @@ class Balancer::Impl {
 
   PeerPtr choose(const std::set<PeerPtr>& tried, Time now) {
     if (ready_.empty()) return nullptr;
-    const auto is_untried = [&](const PeerPtr& peer) { return tried.count(peer) == 0; };
+    const auto is_untried = [&](const PeerPtr& peer) { return !tried.contains(peer); };
     // A retry has lost time already, so it leaves the probes to other calls.
     const auto is_preferred = [&](const PeerPtr& peer) {
       return peer->hasFailed() ? tried.empty() && peer->needsProbe(now) : is_untried(peer);

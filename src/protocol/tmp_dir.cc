@@ -13,7 +13,7 @@ class TmpDirSearch {
   TmpDirSearch(const InstanceRef& ref, int generation)
       : path_(paths::tmpDir("", ref.service, ref.index, static_cast<uint64_t>(generation))) {}
 
-  bool in(const std::string& text) const { return text.find(path_) != std::string::npos; }
+  bool in(const std::string& text) const { return text.contains(path_); }
   bool in(const ConfigFile& file) const { return in(file.content); }
   bool in(const TimedCommand& command) const { return in(command.argv); }
   bool in(const Liveness& live) const { return in(live.probe.argv); }

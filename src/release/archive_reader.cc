@@ -185,7 +185,7 @@ class LibarchiveReader final : public ArchiveReader {
   }
 
   // tar does not read access control lists unless it is asked to.
-  bool isAboutAcl() const { return reason().find("SCHILY.acl") != std::string_view::npos; }
+  bool isAboutAcl() const { return reason().contains("SCHILY.acl"); }
 
   std::unexpected<Error> readError() const {
     if (decompression_error_) return fail(*decompression_error_);

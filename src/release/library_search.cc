@@ -98,7 +98,7 @@ LibrarySearch::LibrarySearch(const ReleaseInfo& release, const std::string& libr
     if (!elf.has_runpath && elf.interpreter.empty())
       directories.insert(inherited.begin(), inherited.end());
     for (const std::string& name : elf.needed)
-      if (!own.contains(name) && name.find('/') == std::string::npos)
+      if (!own.contains(name) && !name.contains('/'))
         for (const std::string& directory : directories)
           candidates_[{elf.path, name}].insert(fmt::format("{}/{}", directory, name));
   }

@@ -64,7 +64,7 @@ bool Requirement::isMetBy(const ProbedHost& host, const std::string& release_dir
 }
 
 bool isLookedUpInPath(const ReleaseInfo& release, const std::string& program) {
-  return program.find('/') == std::string::npos && program.find("{{") == std::string::npos &&
+  return !program.contains('/') && !program.contains("{{") &&
          std::none_of(release.files.begin(), release.files.end(),
                       [&](const FileEntry& file) { return file.path == program; });
 }

@@ -33,7 +33,7 @@ bool matchesParts(std::span<const std::string> pattern, std::span<const std::str
 bool matchesSourcePattern(std::string pattern, const std::string& path, bool is_directory) {
   const bool needs_directory = pattern.ends_with('/');
   if (needs_directory) pattern.pop_back();
-  if (pattern.find('/') == std::string::npos) pattern.insert(0, "**/");
+  if (!pattern.contains('/')) pattern.insert(0, "**/");
   return matchesParts(pathParts(pattern), pathParts(path), is_directory || !needs_directory);
 }
 

@@ -49,7 +49,7 @@ std::string knownFiles(const ReleaseStore& store, const ReleaseInfo& release) {
   const PreviousVersion previous(store, release.service);
   std::string known;
   for (const FileEntry& file : release.files) known += previous.has(file) ? '1' : '0';
-  return known.find('1') == std::string::npos ? "" : known;
+  return !known.contains('1') ? "" : known;
 }
 
 Result<ReleaseInfo> withoutKnownFiles(const ReleaseInfo& release, std::string_view known_files) {

@@ -11,9 +11,9 @@ Cause causeOfExit(int exit_status, std::string_view error_output) {
   constexpr std::string_view kNotBooted = ", and none has since the host booted";
 
   if (exit_status == kNotFoundStatus) return Cause::kCommandNotFound;
-  if (error_output.find(kSocketBroken) != std::string_view::npos) return Cause::kShimSocketBroken;
-  if (error_output.find(kNotBooted) != std::string_view::npos) return Cause::kShimNotBooted;
-  if (error_output.find(kNotRunning) != std::string_view::npos) return Cause::kShimNotRunning;
+  if (error_output.contains(kSocketBroken)) return Cause::kShimSocketBroken;
+  if (error_output.contains(kNotBooted)) return Cause::kShimNotBooted;
+  if (error_output.contains(kNotRunning)) return Cause::kShimNotRunning;
   return Cause::kUnspecified;
 }
 

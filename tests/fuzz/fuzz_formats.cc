@@ -70,8 +70,7 @@ std::optional<http::ParsedMessage> checkMessage(http::Parser::Kind kind, const s
 void checkTarget(std::string_view text) {
   for (const std::string& segment :
        http::parseRequestTarget(text).value_or(http::RequestTarget()).path)
-    require(!segment.empty() && segment != ".." && segment.find('/') == std::string::npos,
-            "a segment is one name");
+    require(!segment.empty() && segment != ".." && !segment.contains('/'), "a segment is one name");
 }
 
 Target httpRequest() {

@@ -40,7 +40,7 @@ bool importWith(Texts files) {
   if (!project) return false;
   for (const auto& [path, text] : convertProject(*project, {"c", "h"}, memory.get()).files) {
     require(isAtOrBelow(joinPath("/i", path), "/i"), "a file stays in the inventory");
-    require(text.find('\0') == std::string::npos, "no mark of an origin is written");
+    require(!text.contains('\0'), "no mark of an origin is written");
   }
   return true;
 }

@@ -256,7 +256,7 @@ struct RestoreOptions {
 
 Result<int> runDataRestore(Context& context, RestoreOptions options) {
   ops::RestoreDataRequest& request = options.request;
-  const bool is_service = options.instance.find('/') == std::string::npos;
+  const bool is_service = !options.instance.contains('/');
   CCTL_TRY(request.id,
            asUsage(parseRepositoryPath(options.instance + (is_service ? "/primary" : ""))));
   if (!options.from.empty()) {

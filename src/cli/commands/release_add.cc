@@ -31,8 +31,7 @@ bool isUrlSource(const std::string& source) {
 std::string fileNameOfUrl(const std::string& url) {
   const std::string path = url.substr(0, url.find_first_of("?#"));
   const std::string name = percentDecoded(path.substr(path.rfind('/') + 1)).value_or("");
-  const bool is_usable =
-      name.find_first_not_of('.') != std::string::npos && name.find('/') == std::string::npos;
+  const bool is_usable = name.find_first_not_of('.') != std::string::npos && !name.contains('/');
   return is_usable ? name : "download";
 }
 

@@ -99,7 +99,7 @@ std::string instanceNote(const protocol::InstanceStatus& status, const HostName&
                        status.state == protocol::InstanceState::kBackoff;
   const bool told_why =
       told && failing && status.last_exit && !status.last_exit->stopped_for.empty();
-  if (!last.empty() && !told_why && !(told && status.note.find(last) != std::string::npos))
+  if (!last.empty() && !told_why && !(told && status.note.contains(last)))
     notes.push_back("last " + last);
   if (!deployed.empty())
     notes.push_back(

@@ -83,7 +83,7 @@ class ImportMerger {
   void noteCopiedPaths() {
     for (const auto& [path, source] : conversion_.data.to_host)
       for (const auto& [name, text] : last_.files)
-        if (source.kind == compose::DataSource::Kind::kPath && text.find(path) != std::string::npos)
+        if (source.kind == compose::DataSource::Kind::kPath && text.contains(path))
           note(name,
                fmt::format("{} is copied only once, so later edits there take no effect",
                            source.name),

@@ -41,9 +41,7 @@ std::map<std::string, std::string> matchSecrets(const SecretValues& present,
           names[name] = old;
   };
   using Name = const std::string&;
-  const auto is_free = [&](Name old) {
-    return other_files.find("secret." + old + "}") == std::string_view::npos;
-  };
+  const auto is_free = [&](Name old) { return !other_files.contains("secret." + old + "}"); };
   match([&](Name name, Name old) {
     return name == old && wasImportedAs(last, old, imported.at(name));
   });

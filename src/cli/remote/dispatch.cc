@@ -54,7 +54,7 @@ std::string questionOf(const ParsedLine& line) {
   if (line.words[0] == "stop" && !selection.empty())
     return fmt::format("Stop {}{}? It stays so until started.",
                        line.operands.empty() ? "everything " : "", fmt::join(selection, " "));
-  if (line.words[0] != "drain" || line.operands.front().find('/') != std::string::npos) return "";
+  if (line.words[0] != "drain" || line.operands.front().contains('/')) return "";
   return fmt::format(
       "Move everything off {}{}?", line.operands.front(),
       std::ranges::count(line.options, "--stop") > 0 ? ", and stop what cannot be moved" : "");

@@ -55,7 +55,7 @@ bool needsToSkipEntrypoint(const ApplicationDraft& draft) {
 std::vector<std::string> wrapperOfHooks(const ApplicationDraft& draft) {
   if (!draft.image || needsToSkipEntrypoint(draft)) return {};
   for (const char* command : {"export ", "source ", "\n. "})
-    if (draft.image->entrypoint_script.find(command) != std::string::npos)
+    if (draft.image->entrypoint_script.contains(command))
       return looseWordsOf(draft.image->entrypoint);
   return {};
 }
@@ -63,7 +63,7 @@ std::vector<std::string> wrapperOfHooks(const ApplicationDraft& draft) {
 ManifestLines webLines(const ApplicationDraft& draft) {
   const std::string& domain = draft.options.domain;
   const std::string port = draft.port == 0 ? "auto" : std::to_string(draft.port);
-  const bool has_host_header = !domain.empty() && domain.find(':') == std::string::npos;
+  const bool has_host_header = !domain.empty() && !domain.contains(':');
   const std::string check = draft.health_path.empty()
                                 ? "tcp: http"
                                 : fmt::format("http: \"http:{}\"{}", draft.health_path,

@@ -118,7 +118,7 @@ Result<InitHost> parseInitHost(const std::string& text) {
   InitHost host{.address = text.substr(at + 1)};
   if (host.address.starts_with('[') && host.address.ends_with(']'))
     host.address = host.address.substr(1, host.address.size() - 2);
-  const bool is_ipv6 = isIpAddress(host.address) && host.address.find(':') != std::string::npos;
+  const bool is_ipv6 = isIpAddress(host.address) && host.address.contains(':');
   host.name = is_ipv6 ? "host1" : host.address;
   std::vector<std::string> keys;
   if (is_ipv6) keys.push_back(fmt::format("address: \"{}\"", host.address));

@@ -74,8 +74,7 @@ KnownBase knownBaseOf(const FinalStage& image) {
   const auto parts = splitAt(reference, ":@");
   const std::string_view tag = parts.size() > 1 ? parts[1] : "";
   for (const KnownBase& one : kKnownBases)
-    if ((one.name.empty() || one.name == parts[0]) && tag.find(one.in_tag) != std::string::npos)
-      return one;
+    if ((one.name.empty() || one.name == parts[0]) && tag.contains(one.in_tag)) return one;
   return {};
 }
 
@@ -254,8 +253,7 @@ Decision decideReadiness(const RepositoryFiles& files, ApplicationDraft& draft) 
   if (!draft.processes.contains("web")) return "";
   // In Rails's image, a proxy opens the port before the application has started.
   const std::string routes = files.read("config/routes.rb").value_or("");
-  if (routes.find("\n  get \"up\" => \"rails/health#show\"") == std::string::npos)
-    return "when the port is open";
+  if (!routes.contains("\n  get \"up\" => \"rails/health#show\"")) return "when the port is open";
   draft.health_path = "/up";
   return "when /up answers, from config/routes.rb";
 }
@@ -337,7 +335,7 @@ Decision decideFiles(const RepositoryFiles& /*files*/, ApplicationDraft& draft) 
                   "hide those of every later commit; remove that VOLUME, or name only a directory "
                   "with data, and run init again",
                   dir);
-    if (dir.find('$') != std::string::npos)
+    if (dir.contains('$'))
       draft.notes.push_back(fmt::format("Add the real path of VOLUME {} to `volumes`.", dir));
     else if (std::ranges::count(draft.kept_dirs, dir) == 0)
       (dir == "/tmp" ? draft.memory_dirs : draft.kept_dirs).push_back(dir);

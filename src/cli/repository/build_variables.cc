@@ -108,7 +108,7 @@ Result<void> recordBuildVariables(const CommitBuild& build) {
 void warnOfBuildVariables(Context& context, const CommitBuild& build) {
   const Result<std::string> recorded = readFile(variablesFileOf(build));
   for (const auto& [name, line] : variableMarksOf(build))
-    if (recorded && recorded->find(line) == std::string::npos)
+    if (recorded && !recorded->contains(line))
       context.progress().warning(
           build.application.str(),
           fmt::format(

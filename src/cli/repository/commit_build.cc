@@ -28,7 +28,7 @@ constexpr size_t kMostNamedFiles = 10;
 // An environment with a mistake may still hold secrets. Other tools have a cluster.yaml too.
 bool looksLikeInventory(const std::string& settings) {
   const auto has = [text = "\n" + settings](const char* key) {
-    return text.find(fmt::format("\n{}:", key)) != std::string::npos;
+    return text.contains(fmt::format("\n{}:", key));
   };
   return has("cluster") && (has("hosts") || has("extends"));
 }

@@ -121,7 +121,7 @@ class StageReader {
   }
 
   void readEnvironment(compose::Words words) {
-    if (words[0].find('=') == std::string::npos)  // ENV NAME VALUE
+    if (!words[0].contains('='))  // ENV NAME VALUE
       words = {fmt::format("{}={}", words[0], fmt::join(words.begin() + 1, words.end(), " "))};
     for (const std::string& word : words) {
       const std::string name = word.substr(0, word.find('='));
@@ -202,7 +202,7 @@ std::string expandVariables(std::string_view text, const StageVariables& values)
     if (dollar == std::string_view::npos) break;
     expanded += text.substr(0, dollar);
     text.remove_prefix(dollar);
-    const bool has_braces = text.starts_with("${") && text.find('}') != std::string_view::npos;
+    const bool has_braces = text.starts_with("${") && text.contains('}');
     size_t end = has_braces ? text.find('}') + 1 : 1;
     while (!has_braces && end < text.size() && isAlphanumericOr("_", text.substr(end, 1))) ++end;
     const std::string_view inner = has_braces ? text.substr(2, end - 3) : text.substr(1, end - 1);
@@ -219,7 +219,7 @@ std::string expandVariables(std::string_view text, const StageVariables& values)
 }
 
 Result<FinalStage> readFinalStage(std::string_view dockerfile) {
-  if (dockerfile.find('\0') != std::string_view::npos)
+  if (dockerfile.contains('\0'))
     return fail(Code::kBadInput, "the Dockerfile has a NUL byte; save it as UTF-8");
   dockerfile = withoutByteOrderMark(dockerfile);
   StageReader reader;

@@ -43,7 +43,7 @@ Result<Procfile> parseProcfile(std::string_view text) {
     const size_t colon = line.find(':');
     const std::string name = toLowerAscii(withoutBlanks(line.substr(0, colon)));
     if (colon >= line.size() - 1 || !isAlphanumericOr("_-", name) || findBadByte(line) ||
-        line.find('\r') != std::string_view::npos)
+        line.contains('\r'))
       return fail(Code::kBadInput, "Procfile:{}: expected a line of NAME: COMMAND, in UTF-8",
                   number);
     if (!processes.emplace(name, withoutBlanks(line.substr(colon + 1))).second)
@@ -57,7 +57,7 @@ std::string shellLineOf(const std::string& command) {
   const std::string first = command.substr(0, command.find_first_of(" \t"));
   const bool is_simple =
       command.find_first_of(";&|(\n") == std::string::npos && first != "exec" && first != ".";
-  const char* prefix = first.find('=') == std::string::npos ? "exec " : "exec env ";
+  const char* prefix = !first.contains('=') ? "exec " : "exec env ";
   return is_simple ? prefix + command : command;
 }
 

@@ -48,7 +48,7 @@ std::vector<RailsDatabase> productionDatabasesOfRails(std::string_view text) {
       parent = railsDatabaseAt(value);
       parent.has_url = true;
     }
-    if (parent.file.find("<%") != std::string::npos) parent.file.clear();
+    if (parent.file.contains("<%")) parent.file.clear();
     parents.push_back(blocks.size());
     blocks.push_back(block);
   }

@@ -33,7 +33,7 @@ struct OwnerChoice {
 
   bool hadText(const std::string& name, const std::string& text) const {
     const auto found = earlier.manifests.find(services.at(name).cluster_name);
-    return found != earlier.manifests.end() && found->second.find(text) != std::string::npos;
+    return found != earlier.manifests.end() && found->second.contains(text);
   }
 
   // A guest starts after its owner, has no volume of its own, and keeps its user.

@@ -193,7 +193,7 @@ class DocumentLoader {
     if (node.isMap()) return {node.where(), std::move(members)};
     if (!project_.budget.spend(node.text().size(), node.where(), problems_))
       return {node.where(), Node::Scalar{"", true}};
-    if (node.text().find('$') == std::string::npos) return node;
+    if (!node.text().contains('$')) return node;
     std::set<std::string> unset;
     const EnvironmentLookup lookup = [&](const std::string& name) {
       auto value = canBeHidden(keys) ? scope.marked(name) : scope.variables(name);
@@ -333,8 +333,7 @@ Document loadDocument(const Sources& sources, const Machine& machine, Project& p
 
 Result<void> addEnvFile(const std::string& path, std::string_view text,
                         const EnvironmentLookup& outer, SecretValues& values, Problems& notes) {
-  if (text.find('\0') != std::string_view::npos)
-    return fail(Code::kBadInput, "{}: it is not UTF-8 text", path);
+  if (text.contains('\0')) return fail(Code::kBadInput, "{}: it is not UTF-8 text", path);
   std::set<std::string> unset;
   const std::string lines = withLineFeeds(text);
   const EnvironmentLookup before = withoutMarks(withFallback(outer, values));

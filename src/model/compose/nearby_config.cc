@@ -29,7 +29,7 @@ std::string configTextAt(const std::string& path, const Machine& machine) {
   for (const std::string& file : machine.small_files(path)) {
     if (all.size() > kMostNearbyBytes) break;
     if (file != path && !isNamedLikeConfig(file)) continue;
-    if (const auto text = machine.files.read(file); text && text->find('\0') == std::string::npos)
+    if (const auto text = machine.files.read(file); text && !text->contains('\0'))
       all.append(*text).append("\n");
   }
   return all;

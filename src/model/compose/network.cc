@@ -35,7 +35,7 @@ std::set<int> portsAfter(const std::string& host, std::string_view text) {
     return isLetterOrDigit(c) || c == '.' || c == '-' || c == '_';
   };
   // To nginx, http://NAME then means that group of servers.
-  const bool is_upstream = text.find(fmt::format("upstream {} ", host)) != std::string_view::npos;
+  const bool is_upstream = text.contains(fmt::format("upstream {} ", host));
   std::set<int> ports;
   for (size_t at = text.find(host, 1); at != std::string_view::npos; at = text.find(host, at + 1)) {
     const std::string_view before = text.substr(0, at);

@@ -52,8 +52,7 @@ void readEnvFile(const Node& item, const Reading& r) {
     if (!is_raw)
       return addEnvFile(path, lines, r.document.scopeOf(item).marked, r.service.env,
                         r.project.notes);
-    if (lines.find('\0') != std::string::npos)
-      return fail(Code::kBadInput, "{}: it is not UTF-8 text", path);
+    if (lines.contains('\0')) return fail(Code::kBadInput, "{}: it is not UTF-8 text", path);
     for (const std::string_view line : splitAt(lines, "\n"))
       if (const size_t equals = line.find('=');
           equals != std::string_view::npos && !line.starts_with('#'))

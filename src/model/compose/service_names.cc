@@ -15,8 +15,8 @@ std::string headingStart(const std::string& project) {
 void nameProject(Project& project, const std::string& source,
                  const std::map<std::string, std::string>& manifests) {
   const auto has = [&](const std::string& text) {
-    return std::ranges::any_of(
-        manifests, [&](const auto& one) { return one.second.find(text) != std::string::npos; });
+    return std::ranges::any_of(manifests,
+                               [&](const auto& one) { return one.second.contains(text); });
   };
   std::string& name = project.cluster_name;
   for (int number = 2; has(headingStart(name)) && !has(manifestHeading(name, source)); ++number)
@@ -32,7 +32,7 @@ void nameProject(Project& project, const std::string& source,
 
 // A manifest of 0.4.0 has no heading.
 bool belongsTo(const std::string& manifest, const std::string& project) {
-  return manifest.find(headingStart(project)) != std::string::npos ||
+  return manifest.contains(headingStart(project)) ||
          containsAny(manifest, fmt::format("secrets/{}/values.yaml", project));
 }
 

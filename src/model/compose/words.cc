@@ -97,9 +97,8 @@ bool isOneOf(std::string_view word, std::string_view list) {
 }
 
 bool containsAny(std::string_view text, std::string_view list) {
-  return std::ranges::any_of(splitAt(list, " "), [&](std::string_view word) {
-    return text.find(word) != std::string_view::npos;
-  });
+  return std::ranges::any_of(splitAt(list, " "),
+                             [&](std::string_view word) { return text.contains(word); });
 }
 
 bool isLetterOrDigit(char c) { return std::isalnum(static_cast<unsigned char>(c)) != 0; }
@@ -135,7 +134,7 @@ Result<Words> splitCommand(std::string_view marked) {
       in_word = false;
       continue;
     }
-    if (quote == 0 && std::string_view(";&|<>").find(c) != std::string_view::npos)
+    if (quote == 0 && std::string_view(";&|<>").contains(c))
       return fail(
           Code::kBadInput,
           "no shell runs it, so Compose drops all from the '{}' on; remove that part, or use sh -c",

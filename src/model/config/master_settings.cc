@@ -18,7 +18,7 @@ static_assert(std::size(kLeaderEventNames) == static_cast<size_t>(LeaderEvent::k
 }  // namespace
 
 std::string ServeListen::text() const {
-  if (address.find(':') == std::string::npos) return fmt::format("{}:{}", address, port);
+  if (!address.contains(':')) return fmt::format("{}:{}", address, port);
   return fmt::format("[{}]:{}", address, port);
 }
 
@@ -32,8 +32,7 @@ Result<ServeListen> parseServeListen(std::string_view text) {
   const auto address = readIpAddress(host);
   const auto port =
       colon == std::string_view::npos ? std::nullopt : parseInteger(text.substr(colon + 1));
-  if (!address || brackets != (host.find(':') != std::string_view::npos) || !port || *port < 1 ||
-      *port > 65535)
+  if (!address || brackets != (host.contains(':')) || !port || *port < 1 || *port > 65535)
     return fail(Code::kBadInput,
                 "\"{}\" is not an IP address and a port; use a value such as 127.0.0.1:8470 or "
                 "\"[::]:8470\"",

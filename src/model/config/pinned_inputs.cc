@@ -99,7 +99,7 @@ PinnedInputs findPins(const Inventory& source, const Inventory& shared, const Se
     if (other == shared_layers.end()) continue;
     for (const Vars* vars : {own, other->second})
       for (const auto& [variable, node] : *vars)
-        if (text.find(variable) != std::string::npos &&
+        if (text.contains(variable) &&
             variableText(*own, variable) != variableText(*other->second, variable)) {
           pins[prefix + variable] = variableText(*own, variable);
           if (source.secrets.contains(variable)) pins[std::string(kPinnedSecret) + variable] = "";

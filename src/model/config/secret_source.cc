@@ -16,9 +16,7 @@ std::string SecretSource::text() const {
 }
 
 bool SecretSource::differsByHost() const {
-  const auto has_tag = [](const std::string& text) {
-    return text.find(kHostTag) != std::string::npos;
-  };
+  const auto has_tag = [](const std::string& text) { return text.contains(kHostTag); };
   return has_tag(name) || std::ranges::any_of(command, has_tag) ||
          std::ranges::any_of(collections, &SecretSource::differsByHost);
 }

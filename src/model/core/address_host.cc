@@ -18,7 +18,7 @@ bool isAddressHost(std::string_view text) {
 Result<std::string> parseAddressHost(std::string_view text) {
   const bool has_brackets = text.starts_with('[') && text.ends_with(']');
   const std::string bare(has_brackets ? text.substr(1, text.size() - 2) : text);
-  const int family = has_brackets || bare.find(':') != std::string::npos ? AF_INET6 : AF_INET;
+  const int family = has_brackets || bare.contains(':') ? AF_INET6 : AF_INET;
   in6_addr address{};
   if (!isAlphanumericOr(".:", bare) || ::inet_pton(family, bare.c_str(), &address) != 1)
     return fail(Code::kBadInput,
@@ -27,8 +27,7 @@ Result<std::string> parseAddressHost(std::string_view text) {
                 printable(text));
   std::array<char, INET6_ADDRSTRLEN> buffer{};
   const std::string host = ::inet_ntop(family, &address, buffer.data(), buffer.size());
-  if (host == "0.0.0.0" || host == "::" ||
-      (family == AF_INET6 && host.find('.') != std::string::npos))
+  if (host == "0.0.0.0" || host == "::" || (family == AF_INET6 && host.contains('.')))
     return fail(Code::kBadInput, "visitors cannot use {}; write the address of an ingress host",
                 host);
   return family == AF_INET6 ? fmt::format("[{}]", host) : host;

@@ -57,7 +57,7 @@ const DatabaseKind* findDatabaseKind(std::string_view name) {
 
 std::optional<DatabaseScripts> currentScriptsFor(std::string_view dump, bool is_in_image) {
   for (const DatabaseKind* kind : kDatabaseKinds)
-    if (dump.find(kind->dump_call) != std::string_view::npos)
+    if (dump.contains(kind->dump_call))
       return kind->scripts(dump.substr(0, dump.find('\n')), is_in_image);
   return std::nullopt;
 }

@@ -56,7 +56,7 @@ bool mayFollowInTable(const std::vector<ImageEntry>& earlier, const ImageEntry& 
   if (earlier.empty()) return path.empty() && entry.kind == ImageEntry::Kind::kDirectory;
   const std::string name = path.substr(path.rfind('/') + 1);
   if (path <= earlier.back().path || path.size() > kMaxImagePath || path.starts_with('/') ||
-      path.find('\0') != std::string::npos || name.empty() || name == "." || name == "..")
+      path.contains('\0') || name.empty() || name == "." || name == "..")
     return false;
   const ImageEntry* parent = findImageEntry(earlier, imageParentOf(path));
   return parent != nullptr && parent->kind == ImageEntry::Kind::kDirectory;

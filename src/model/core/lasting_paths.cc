@@ -16,8 +16,7 @@ bool isLog(std::string_view name) {
   for (const std::string_view suffix : {".gz", ".bz2", ".xz", ".zst"})
     if (name.ends_with(suffix)) name.remove_suffix(suffix.size());
   for (const std::string level : {".INFO", ".WARNING", ".ERROR", ".FATAL"})
-    if (name.ends_with(level) || name.find(".log" + level + ".") != std::string_view::npos)
-      return true;
+    if (name.ends_with(level) || name.contains(".log" + level + ".")) return true;
   constexpr std::string_view kLog = ".log";
   const size_t at = name.rfind(kLog);
   return name.ends_with(kLog) ||
@@ -31,10 +30,9 @@ bool isCore(std::string_view name) {
 }  // namespace
 
 bool isDispensablePath(const std::string& path) {
-  return std::ranges::any_of(std::array{"/.cache/", "/cache/", "/log/", "/logs/", "/run/", "/tmp/"},
-                             [whole = "/" + path + "/"](const char* name) {
-                               return whole.find(name) != std::string::npos;
-                             });
+  return std::ranges::any_of(
+      std::array{"/.cache/", "/cache/", "/log/", "/logs/", "/run/", "/tmp/"},
+      [whole = "/" + path + "/"](const char* name) { return whole.contains(name); });
 }
 
 bool isTransientFile(const std::string& name) {

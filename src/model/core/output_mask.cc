@@ -25,7 +25,7 @@ std::vector<std::string> valueAndItsLines(const std::string& value) {
 std::string alsoEscaped(const std::string& json, std::string_view also) {
   std::string escaped;
   for (const char c : json) {
-    if (also.find(c) == std::string_view::npos)
+    if (!also.contains(c))
       escaped += c;
     else
       escaped += c == '/' ? "\\/" : fmt::format("\\u{:04x}", static_cast<unsigned char>(c));

@@ -20,9 +20,7 @@ inline bool isDotenvName(std::string_view path) {
 // `marked` has the sorted paths of private files and directories. Some files need no mark, because
 // their name suffices.
 inline bool isPrivatePath(const std::vector<std::string>& marked, std::string_view path) {
-  if (isDotenvName(path) || path.starts_with(".git/") ||
-      path.find("/.git/") != std::string_view::npos)
-    return true;
+  if (isDotenvName(path) || path.starts_with(".git/") || path.contains("/.git/")) return true;
   for (size_t end = path.size(); !marked.empty() && end != std::string_view::npos;
        end = path.rfind('/', end - 1))
     if (std::binary_search(marked.begin(), marked.end(), path.substr(0, end))) return true;

@@ -14,7 +14,7 @@ namespace cctl {
 bool isAlphanumericOr(std::string_view others, std::string_view text) {
   return !text.empty() && std::ranges::all_of(text, [&](char c) {
     return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') ||
-           others.find(c) != std::string_view::npos;
+           others.contains(c);
   });
 }
 
@@ -38,7 +38,7 @@ Result<std::string> parseDnsName(std::string_view text) {
 
 Result<std::string> parseRouteHost(std::string_view text) {
   if (isAddressHost(text)) return parseAddressHost(text);
-  if (text.find('*') == std::string_view::npos) return parseDnsName(text);
+  if (!text.contains('*')) return parseDnsName(text);
   if (isWildcardHost(text) && text.size() <= 253 && std::ranges::count(text, '.') > 1)
     if (const auto domain = parseDnsName(text.substr(2))) return "*." + *domain;
   return fail(Code::kBadInput, "\"{}\" is not a wildcard name; write like \"*.example.com\"",
@@ -68,7 +68,7 @@ Result<std::string> parseRoutePath(std::string_view text) {
 
 Result<std::string> parseNetwork(std::string_view text) {
   const std::vector<std::string_view> parts = splitAt(text, "/");
-  const bool is_v6 = text.find(':') != std::string_view::npos;
+  const bool is_v6 = text.contains(':');
   in6_addr address{};
   bool is_valid =
       isAlphanumericOr(".:/", text) && parts.size() <= 2 &&

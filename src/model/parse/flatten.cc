@@ -12,7 +12,7 @@ namespace {
 bool needsNoQuotes(const std::string& text) {
   const auto safe = [](char c) {
     return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') ||
-           std::string_view("_./-+=%").find(c) != std::string_view::npos;
+           std::string_view("_./-+=%").contains(c);
   };
   return !text.empty() && text[0] != '%' && text.find_first_not_of("-.") != std::string::npos &&
          text != "null" && text != "Null" && text != "NULL" &&

@@ -63,7 +63,7 @@ Node::Map mergeMembers(const Node& base, const Node& over, const std::string& pa
     const Node* value = over.find(member.key);
     if (value == nullptr && !isDropped(member.key, over, path)) members.push_back(member);
     if (value == nullptr || value->isNull()) continue;
-    const char separator = path.find(':') == std::string::npos ? ':' : '.';
+    const char separator = !path.contains(':') ? ':' : '.';
     const std::string inner =
         path == "service:processes" ? "service" : path + separator + member.key;
     members.push_back({member.key, member.where,

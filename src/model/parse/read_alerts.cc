@@ -40,8 +40,7 @@ Result<LeaderEvent> parseAlertEvent(std::string_view text) {
 // The address becomes a mail header and an argument of sendmail.
 Result<std::string> parseMailAddress(std::string_view text) {
   const auto allowed = [](char c) {
-    return c > ' ' && c < 0x7f &&
-           std::string_view("<>(),;:\\\"|").find(c) == std::string_view::npos;
+    return c > ' ' && c < 0x7f && !std::string_view("<>(),;:\\\"|").contains(c);
   };
   if (!text.empty() && text.size() <= 254 && text.find_first_of("-/@") != 0 &&
       !text.ends_with('@') && std::all_of(text.begin(), text.end(), allowed))
@@ -240,7 +239,7 @@ class AlertReader {
   // A URL is not repeated in an error, because it often holds a token.
   void checkWebhookUrl(const WebhookTarget& target) {
     const auto& [text, where] = target.url;
-    const bool templated = text.find("{{") != std::string::npos;
+    const bool templated = text.contains("{{");
     if (templated) checkSecretsIn(target.url, target);
     const Result<Url> parsed = parseUrl(splitWebhookUrl(text).url);
     const bool plausible =

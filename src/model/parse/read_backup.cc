@@ -68,13 +68,13 @@ void readDatabaseKind(const Node& node, Manifest& manifest, Problems& problems) 
 }
 
 Result<std::string> parseOmittedPath(std::string_view text) {
-  if (text.find('*') != std::string_view::npos)
+  if (text.contains('*'))
     return fail(Code::kBadInput, "\"{}\" is a pattern; name a file or a directory",
                 printable(text));
   if (text.ends_with('/')) text.remove_suffix(1);
   const std::string framed = fmt::format("/{}/", text);
   for (const char* part : {"//", "/./", "/../"})
-    if (framed.find(part) != std::string::npos)
+    if (framed.contains(part))
       return fail(Code::kBadInput,
                   "\"{}\" is not a path below the data directory; write it like cache/pages, and "
                   "for an image begin with the volume's name",
@@ -137,8 +137,7 @@ RepositorySettings readRepository(const Node& node, Problems& problems) {
   if (const Node* url = map.require("repository", "`repository: sftp:backup@vault:/srv/restic`"))
     if (const auto text = readText(*url, "backups.repository", problems)) {
       settings.url = {*text, url->where()};
-      if (!text->starts_with('/') && !text->starts_with("{{") &&
-          text->find(':') == std::string::npos)
+      if (!text->starts_with('/') && !text->starts_with("{{") && !text->contains(':'))
         problems.add(
             url->where(), "backups.repository is neither an absolute path nor a location of restic",
             "write it like s3:https://s3.example.com/bucket or sftp:backup@vault:/srv/restic");

@@ -20,8 +20,7 @@ Result<std::string> parseImageRepository(std::string_view text) {
                 "\"{}\" has a tag or a digest; remove it, because the tag is the version that you "
                 "deploy",
                 printable(text));
-  if (name.empty() || text == "false" || text.find_first_of("/.-") == 0 ||
-      text.find("//") != std::string_view::npos ||
+  if (name.empty() || text == "false" || text.find_first_of("/.-") == 0 || text.contains("//") ||
       text.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789._-/:") != std::string_view::npos)
     return fail(Code::kBadInput,
                 "\"{}\" is neither true nor a repository such as registry.example.com/acme/web",
@@ -30,8 +29,7 @@ Result<std::string> parseImageRepository(std::string_view text) {
 }
 
 Result<std::string> parseMountPath(std::string_view text) {
-  if (text.starts_with('/') && isPathBelow(text.substr(1)) &&
-      text.find("{{") == std::string_view::npos)
+  if (text.starts_with('/') && isPathBelow(text.substr(1)) && !text.contains("{{"))
     return std::string(text);
   return fail(Code::kBadInput,
               "\"{}\" is not an absolute path below /, without \"..\", a trailing '/' or template "
@@ -141,7 +139,7 @@ class ContainerReader {
     std::vector<std::string>& words = settings_.entrypoint.emplace();
     for (const Node& item : node.items()) {
       words.push_back(readText(item, "entrypoint", problems_).value_or(""));
-      if (words.back().find("{{") != std::string::npos)
+      if (words.back().contains("{{"))
         problems_.add(item.where(), "entrypoint is not a template", "move this argument to `run`");
     }
   }

@@ -196,7 +196,7 @@ void checkRoutePage(const Inventory& inventory, const std::string& name, const L
         where, fmt::format("route.unavailable_page: there is no file \"{}\"", printable(name)),
         "add it to templates/ beside cluster.yaml");
   const std::string& text = found->second.text;
-  if (text.empty() || text.size() > kLargestUnavailablePage || text.find('\0') != std::string::npos)
+  if (text.empty() || text.size() > kLargestUnavailablePage || text.contains('\0'))
     problems.add(where,
                  fmt::format("route.unavailable_page: {} must be text of 1 to {} bytes",
                              printable(name), kLargestUnavailablePage),

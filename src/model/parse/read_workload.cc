@@ -29,7 +29,7 @@ Result<std::string> parseCapability(std::string_view text) {
 }
 
 Result<std::string> parseSharedPath(std::string_view text) {
-  if (isPathBelow(text) && text.find("{{") == std::string_view::npos) return std::string(text);
+  if (isPathBelow(text) && !text.contains("{{")) return std::string(text);
   return fail(
       Code::kBadInput,
       "\"{}\" is not a path inside the release; use a relative path such as public/uploads, "
@@ -229,7 +229,7 @@ class WorkloadReader {
       if (command->empty()) continue;
       const TemplateText& program = command->front();
       if (program.text.starts_with('/') || program.text.starts_with("{{") ||
-          program.text.find('/') == std::string::npos)
+          !program.text.contains('/'))
         continue;
       problems_.add(program.where,
                     fmt::format("\"{}\" is a path in the release, but the service has `release: "

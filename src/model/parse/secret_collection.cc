@@ -40,8 +40,7 @@ Result<SecretValues> parseYamlCollection(std::string_view text) {
 
 Result<SecretValues> parseSecretCollection(std::string_view text, SecretFormat format,
                                            const EnvironmentLookup& environment) {
-  if (text.find('\0') != std::string_view::npos)
-    return fail(Code::kBadInput, "it is not UTF-8 text");
+  if (text.contains('\0')) return fail(Code::kBadInput, "it is not UTF-8 text");
   const std::string lines = plainLines(text);
   if (format == SecretFormat::kDotenv) return parseDotenv(lines, environment);
   if (format == SecretFormat::kSopsDotenv) return parseSopsDotenv(lines);

@@ -32,7 +32,7 @@ Webhook splitWebhookUrl(std::string_view url) {
   if (at == std::string_view::npos || at < begin) return {.url = std::string(url)};
   const std::string_view written = url.substr(begin, at - begin);
   std::string credentials = percentDecoded(written).value_or(std::string(written));
-  if (written.find(':') == std::string_view::npos) credentials += ':';
+  if (!written.contains(':')) credentials += ':';
   return {.url = fmt::format("{}{}", url.substr(0, begin), url.substr(at + 1)),
           .credentials = std::move(credentials)};
 }

@@ -53,7 +53,7 @@ PortsOnHosts givenUpPorts(const ServicePlan& plan) {
   stay.insert(plan.plan.held.begin(), plan.plan.held.end());
   PortsOnHosts ports;
   for (const ObservedInstance& one : plan.planned.observed)
-    if ((one.running || one.current) && stay.count(one.id) == 0)
+    if ((one.running || one.current) && !stay.contains(one.id))
       for (const auto& [name, port] : one.ports) ports.emplace(one.host, port);
   for (const auto& wanted : wantedPorts(plan)) ports.erase(wanted);
   return ports;

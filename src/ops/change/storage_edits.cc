@@ -16,7 +16,7 @@ std::map<std::string, std::string> dataVariablesOf(const Manifest& manifest) {
   for (const auto& [name, value] : manifest.env)
     for (const char* ending : {"DATA", "DATADIR", "DATA_DIR", "DATA_PATH"})
       if (manifest.stateful && manifest.container && name.ends_with(ending) &&
-          value.text.find("{{") == std::string::npos)
+          !value.text.contains("{{"))
         found[name] = value.text;
   return found;
 }

@@ -136,8 +136,7 @@ Result<std::string> supplyMasters(Operation& operation, const Connections& hosts
 // Whether a failed login already says what to do. The master's binary reports it as text. Such a
 // login has failed before it tried its key.
 bool hasOwnAdvice(const std::string& problem) {
-  return problem.find(ssh::kKeyExchangeAdvice) != std::string::npos ||
-         problem.find(ssh::kPenaltyAdvice) != std::string::npos;
+  return problem.contains(ssh::kKeyExchangeAdvice) || problem.contains(ssh::kPenaltyAdvice);
 }
 
 Result<void> checkReach(Operation& operation, const Connections& hosts, const Connections& masters,

@@ -67,7 +67,7 @@ Error dataIsAbsent(const Planned& planned, const Placed& where, const std::strin
 }
 
 std::string renameCommand(const std::string& from, const std::string& to) {
-  if (to.find("/instances/") == std::string::npos &&
+  if (!to.contains("/instances/") &&
       !to.starts_with(from + "/"))  // a mount, whose parent may be missing
     return fmt::format("mkdir -p -m 700 {} && mv -T {} {}", to.substr(0, to.rfind('/') + 1), from,
                        to);

@@ -22,7 +22,7 @@ void chooseTrialPeer(HostConnection& host, HostPool& fleet, const std::vector<Ho
     const auto peer = fleet.await(peers[(own + step) % peers.size()]);
     if (!peer) continue;
     const std::string& address = (*peer)->published_address;
-    if (address.find(':') != std::string::npos || address.starts_with("127.")) continue;
+    if (address.contains(':') || address.starts_with("127.")) continue;
     const auto reached = host.shim->call<protocol::ReachReply>(
         protocol::ReachRequest{address, {(*peer)->linkInfo().port}}, Deadline::in(kRequestTimeout),
         cancel);

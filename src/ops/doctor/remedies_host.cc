@@ -53,9 +53,9 @@ Remedies forFullDisk(const Finding& finding, const std::string& instruction) {
 }
 
 Remedies forPipedCores(const Finding& finding) {
-  if (finding.detail.find("systemd-coredump") != std::string::npos)
+  if (finding.detail.contains("systemd-coredump"))
     return {commandStep("Get a core", coreDumpCommand(finding.host.str(), "PID"))};
-  if (finding.detail.find("apport") != std::string::npos)
+  if (finding.detail.contains("apport"))
     return byHand(
         "look in /var/lib/apport/coredump there, or: systemctl disable --now apport; sysctl -w "
         "kernel.core_pattern=core.%p");

@@ -10,7 +10,7 @@ namespace cctl::ops {
 
 // An IPv6 literal in `address` does not decide it, because a new host takes IPv4 if it has both.
 inline std::optional<std::string> fixedAddressOf(const Host& host) {
-  if (!host.advertise && host.address.find(':') != std::string::npos) return std::nullopt;
+  if (!host.advertise && host.address.contains(':')) return std::nullopt;
   return host.publishedAddress();
 }
 

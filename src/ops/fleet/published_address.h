@@ -25,7 +25,7 @@ struct HostAddresses {
   // A session that arrives on loopback came through a tunnel and says nothing about the network.
   std::string replacement(const std::string& of_session) const {
     const bool usable = !of_session.empty() && (is_this_machine || !isLoopback(of_session));
-    const auto is_ipv4 = [](const std::string& one) { return one.find('.') != std::string::npos; };
+    const auto is_ipv4 = [](const std::string& one) { return one.contains('.'); };
     // Its programs may listen only on IPv4.
     if (is_ipv4(recorded) && !is_ipv4(of_session) && is_ipv4(local.front())) return local.front();
     return usable ? of_session : local.front();

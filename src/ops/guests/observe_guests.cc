@@ -23,7 +23,7 @@ Result<void> checkProgramOfHost(Operation& operation, HostConnection& host,
                                 const Manifest& manifest) {
   if (manifest.container) return {};
   const std::string& program = manifest.run.front().text;
-  if (!program.starts_with('/') || program.find("{{") != std::string::npos) return {};
+  if (!program.starts_with('/') || program.contains("{{")) return {};
   CCTL_TRY(const auto probed, askFacts(host, {program}, operation.cancel));
   if (!probed.facts.interpreters || probed.facts.interpreters->contains(program)) return {};
   return fail(Code::kRefused, "the host has no program {}", program);

@@ -12,7 +12,7 @@ namespace {
 // too, as most do; the socket table does not say.
 bool listensOn(const protocol::TcpListener& listener, const std::string& address) {
   return listener.address == address || listener.address == "::" ||
-         (listener.address == "0.0.0.0" && address.find(':') == std::string::npos);
+         (listener.address == "0.0.0.0" && !address.contains(':'));
 }
 
 std::string publicAddressOf(int port, const HostSockets& host) {
@@ -90,8 +90,8 @@ std::vector<std::string> describeMovingPorts(const Manifest& manifest, const Sna
 }
 
 std::string adviseOnSilentPort(const std::string& published, const std::vector<std::string>& own) {
-  if (published.find(':') != std::string::npos && std::ranges::count(own, published) > 0 &&
-      own.front().find(':') == std::string::npos)
+  if (published.contains(':') && std::ranges::count(own, published) > 0 &&
+      !own.front().contains(':'))
     return fmt::format("listen on that address, or give the host `advertise: {}` in cluster.yaml",
                        own.front());
   if (own.empty() || published.starts_with("127.") || published == "::1" ||

@@ -10,9 +10,7 @@ namespace {
 
 using RuleLines = std::vector<std::string_view>;
 
-bool ruleHas(std::string_view line, std::string_view text) {
-  return line.find(text) != std::string_view::npos;
-}
+bool ruleHas(std::string_view line, std::string_view text) { return line.contains(text); }
 
 // As in "80,443/tcp", "8000:8100" and "{ 22, 8000-8100 }".
 bool ruleNamesPort(std::string_view line, int port) {

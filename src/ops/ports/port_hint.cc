@@ -43,8 +43,7 @@ std::string numberInCommand(const Manifest& manifest, const Port& port) {
 }
 
 std::string adviceOnLoopback(const Manifest& manifest, const Endpoint& endpoint, const Port& port) {
-  const bool is_ipv6 =
-      !manifest.hasPrivateNetwork() && endpoint.address.find(':') != std::string::npos;
+  const bool is_ipv6 = !manifest.hasPrivateNetwork() && endpoint.address.contains(':');
   return fmt::format(
       "make it listen on {}:{}, in its command or with a variable such as `env: {{HOST: {}}}`",
       is_ipv6 ? "[::]" : "0.0.0.0", numberInCommand(manifest, port),

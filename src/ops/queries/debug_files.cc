@@ -23,8 +23,8 @@ std::vector<DebugCandidate> filesWithDebugInfo(const ReleaseInfo& release,
   for (const ElfNeeds& one : release.elf) elf.insert(one.path);
   std::vector<DebugCandidate> found;
   for (const FileEntry& entry : release.files) {
-    const bool is_named_so = entry.path.find("debug") != std::string::npos ||
-                             entry.path.ends_with(".dbg") || entry.path.ends_with(".sym");
+    const bool is_named_so = entry.path.contains("debug") || entry.path.ends_with(".dbg") ||
+                             entry.path.ends_with(".sym");
     if (entry.isLink() || !(is_named_so || elf.contains(entry.path))) continue;
     if (const release::DebugLink link = read_link(entry); link.has_debug_info)
       found.push_back({&entry, link.build_id});

@@ -69,7 +69,7 @@ class AddressTest {
       return sent.error().context(name).message;
     const Deadline deadline = Deadline::in(kAnswerPatience);
     std::string line;
-    while (line.size() < kStatusLine && line.find('\n') == std::string::npos) {
+    while (line.size() < kStatusLine && !line.contains('\n')) {
       std::array<char, kStatusLine> bytes{};
       const Result<size_t> got = receive(bytes.data(), bytes.size(), deadline);
       if (!got) return got.error().context(name).message;

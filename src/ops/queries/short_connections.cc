@@ -9,8 +9,8 @@ namespace {
 using protocol::ConnectionEnds;
 
 std::string endOf(const std::string& address, int port) {
-  return address.find(':') == std::string::npos ? fmt::format("{}:{}", address, port)
-                                                : fmt::format("[{}]:{}", address, port);
+  return !address.contains(':') ? fmt::format("{}:{}", address, port)
+                                : fmt::format("[{}]:{}", address, port);
 }
 
 // Of an end that this host has listed. Empty if no host has that address.

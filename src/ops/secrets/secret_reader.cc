@@ -40,7 +40,7 @@ Result<void> checkUsableSecret(const std::string& value) {
                 kShortestSecret);
   if (value.size() > kLongestSecret)
     return fail(Code::kBadInput, "the value is longer than {} bytes", kLongestSecret);
-  if (findBadByte(value) || value.find('\0') != std::string::npos)
+  if (findBadByte(value) || value.contains('\0'))
     return fail(Code::kBadInput, "the value is not UTF-8 text; encode it, for example with base64");
   return {};
 }
@@ -141,7 +141,7 @@ std::string_view invisiblePartOf(std::string_view value) {
   const size_t first = value.find_first_not_of(kBlanks);
   if (first == std::string_view::npos) return "only white space";
   const std::string_view visible = value.substr(first, value.find_last_not_of(kBlanks) + 1 - first);
-  const bool is_one_line = visible.find('\n') == std::string_view::npos;
+  const bool is_one_line = !visible.contains('\n');
   return is_one_line && visible.size() < value.size() ? "white space or an empty line around it"
                                                       : "";
 }

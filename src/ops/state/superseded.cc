@@ -73,8 +73,7 @@ bool ContentHistory::isByPerson(const Identity& who) const {
 // Older builds record only the job, whose URL begins with the repository's at GitHub and GitLab.
 bool ContentHistory::isByPipeline(const Identity& who) const {
   return !who.pipeline.empty() &&
-         (pipeline == who.pipeline ||
-          by.find(fmt::format(" ({}/", who.pipeline)) != std::string::npos);
+         (pipeline == who.pipeline || by.contains(fmt::format(" ({}/", who.pipeline)));
 }
 
 ContentHistory ContentMemory::entry(const std::string& name) const {

@@ -83,7 +83,7 @@ Result<std::string> skopeoSource(const std::string& source, const std::string& a
     return fail(Code::kUsage, "it is a directory; write oci:{0} for an OCI layout, or add a tag",
                 source);
   } else if (source.find_first_of("./") == 0 || source.ends_with(".tgz") ||
-             (source + ".").find(".tar.") != std::string::npos) {
+             (source + ".").contains(".tar.")) {
     CCTL_TRY(const Fd pipe, openFile(source, O_RDONLY | O_NONBLOCK));
     CCTL_CHECK(spoolArchive(pipe.get(), archive, options));
   } else {
@@ -127,7 +127,7 @@ auto watchRateLimit(const std::string& registry, const ImageOptions& options) {
 
 // `registry` is empty for a local source.
 std::string skopeoAdvice(const std::string& problem, const std::string& registry) {
-  const auto mentions = [&](const char* text) { return problem.find(text) != std::string::npos; };
+  const auto mentions = [&](const char* text) { return problem.contains(text); };
   if (registry.empty()) return "";
   if (mentions("HTTP response to HTTPS client"))
     return fmt::format(
@@ -198,7 +198,7 @@ Result<std::string> copyIntoCache(const std::string& from, const LayerCache& cac
                   "--dest-shared-blob-dir=" + cache.directory()});
   const auto shared = runSkopeo(sharing, from, "oci:" + dir, kLongestFetch, options);
   if (shared) return readFile(dir + ".digest").and_then(hexDigestOf);
-  if (shared.error().message.find("unknown flag") == std::string::npos) return fail(shared.error());
+  if (!shared.error().message.contains("unknown flag")) return fail(shared.error());
 
   // Before version 1.6, skopeo must copy every layer.
   CCTL_CHECK(runSkopeo(copy, from, "dir:" + dir, kLongestFetch, options));

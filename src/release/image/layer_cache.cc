@@ -62,9 +62,8 @@ void pruneImageNotes(const std::string& directory, std::set<std::string>& used) 
 Result<std::unique_ptr<LayerCache>> LayerCache::open() {
   std::unique_ptr<LayerCache> cache(new LayerCache());
   // skopeo would take a colon for the start of a tag.
-  if (const std::string base = userCacheDirectory(); !base.empty() &&
-                                                     base.find(':') == std::string::npos &&
-                                                     cache->enter(base + "/clusterctl/layers"))
+  if (const std::string base = userCacheDirectory();
+      !base.empty() && !base.contains(':') && cache->enter(base + "/clusterctl/layers"))
     return cache;
   CCTL_TRY(TempDir temporary, TempDir::create("clusterctl-layers"));
   CCTL_CHECK(cache->enter(cache->temporary_.emplace(std::move(temporary)).path()));

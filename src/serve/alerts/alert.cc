@@ -128,7 +128,7 @@ void inferAcceptance(AlertState& state) {
 // A leader of 0.11.0 stored a host's news as words behind its state: "down, failover failed".
 void splitOldVariants(AlertState& state) {
   for (auto& [key, open] : state.open) {
-    open.news.has_unanswered |= open.variant.find(", unanswered") != std::string::npos;
+    open.news.has_unanswered |= open.variant.contains(", unanswered");
     open.news.failover_has_failed |= open.variant.ends_with(", failover failed");
     open.variant = open.variant.substr(0, open.variant.find(','));
   }

@@ -108,9 +108,8 @@ bool fitsChat(WebhookKind chat, const Json& message) {
 // Without `wait`, Discord also reports success for a message that it does not save.
 std::string withConfirmation(std::string url) {
   url.resize(std::min(url.size(), url.find('#')));
-  if (url.find("?wait=") != std::string::npos || url.find("&wait=") != std::string::npos)
-    return url;
-  return fmt::format("{}{}wait=true", url, url.find('?') == std::string::npos ? '?' : '&');
+  if (url.contains("?wait=") || url.contains("&wait=")) return url;
+  return fmt::format("{}{}wait=true", url, !url.contains('?') ? '?' : '&');
 }
 
 }  // namespace

@@ -92,8 +92,7 @@ std::optional<http::Response> pageResponse(const http::Request& request) {
                            {"Cache-Control", "no-cache"},
                            {"Vary", "Accept-Encoding"}};
   const std::string cached = http::findHeader(request.headers, "if-none-match").value_or("");
-  if (cached == "*" || cached.find(asset->etag) != std::string::npos)
-    return http::Response{304, headers};
+  if (cached == "*" || cached.contains(asset->etag)) return http::Response{304, headers};
   if (asset->gzipped.empty() || !acceptsGzip(request.headers))
     return http::Response{200, headers, std::string(asset->body)};
   headers.emplace_back("Content-Encoding", "gzip");

@@ -40,8 +40,7 @@ Result<void> Parameters::addBody(const std::string& body) {
 Result<void> Parameters::refuseOthers(std::string_view known) const {
   const std::string list = fmt::format(" {} ", known);
   for (const auto& [name, value] : values_)
-    if (name.empty() || name.find(' ') != std::string::npos ||
-        list.find(fmt::format(" {} ", name)) == std::string::npos)
+    if (name.empty() || name.contains(' ') || !list.contains(fmt::format(" {} ", name)))
       return fail(Code::kUsage, "unknown parameter \"{}\"; this request takes: {}", name,
                   known.empty() ? "none" : known);
   return {};
@@ -103,7 +102,7 @@ bool Filter::covers(std::string_view service_name, std::string_view host_name) c
 
 bool Filter::searchFinds(std::initializer_list<std::string_view> texts) const {
   return search.empty() || std::any_of(texts.begin(), texts.end(), [this](std::string_view text) {
-           return http::lowerCase(text).find(search) != std::string::npos;
+           return http::lowerCase(text).contains(search);
          });
 }
 

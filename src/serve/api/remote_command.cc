@@ -44,7 +44,7 @@ Result<std::vector<Target>> targetsOfOperands(const CommandRow& row,
   else if (row.remote != RemoteOperands::kTargets && operands.size() > 1)
     return fail(Code::kUsage, "{} has too many arguments", row.name);
   if (row.remote == RemoteOperands::kHostOrInstance)
-    std::erase_if(operands, [](const auto& one) { return one.find('/') == std::string::npos; });
+    std::erase_if(operands, [](const auto& one) { return !one.contains('/'); });
   std::vector<Target> targets;
   for (const std::string& operand : operands) {
     CCTL_TRY(targets.emplace_back(), parseTarget(operand));

@@ -69,7 +69,7 @@ std::string changeSummary(const ops::ChangeRecord& change) {
   constexpr std::array<std::string_view, 6> kWithoutVersion = {"scale", "drain", "undrain",
                                                                "stop",  "start", "restart"};
   if (std::ranges::count(kWithoutVersion, change.action) > 0 &&
-      change.command.find(" " + change.action + " ") != std::string::npos)
+      change.command.contains(" " + change.action + " "))
     return plainCommand(change.command, change.action);
   std::string text = change.action;
   if (!change.to.empty() && !change.from.empty() && change.from != change.to)

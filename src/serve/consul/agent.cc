@@ -258,8 +258,7 @@ Result<http::Response> ConsulAgent::write(const Path& path, const http::Request&
   }
   for (const char* verb : {"pass", "warn", "fail", "update", "register", "deregister"}) {
     if (!startsWithSegments(path, {"agent", "check", verb})) continue;
-    if (path[2] == "fail" ||
-        (path[2] == "update" && request.body.find("\"critical\"") != std::string::npos))
+    if (path[2] == "fail" || (path[2] == "update" && request.body.contains("\"critical\"")))
       logOnce(fmt::format(
           "the check \"{}\" reports a failure, which withdraws nothing; use `health.ready`",
           printable(id)));

@@ -47,7 +47,7 @@ std::vector<std::string> notesOnLinks(const protocol::GenerationSpec& spec,
   std::vector<std::string> notes;
   for (const std::string& link : data.outside_links) {
     const auto holds_target = [&](const auto& volume) {
-      return (link + "/").find(" -> " + volume.second + "/") != std::string::npos;
+      return (link + "/").contains(" -> " + volume.second + "/");
     };
     if (!spec.container || std::ranges::none_of(spec.container->volumes, holds_target))
       notes.push_back(fmt::format(

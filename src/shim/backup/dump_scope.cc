@@ -112,7 +112,7 @@ std::string findUndumpedFile(const protocol::BackupSpec& backup, const std::stri
 }
 
 bool isFileOfData(const std::string& path, uint64_t size) {
-  return size > 0 && path.find("/.") == std::string::npos && !isDispensablePath(path) &&
+  return size > 0 && !path.contains("/.") && !isDispensablePath(path) &&
          !isDispensableFile(path.substr(path.rfind('/') + 1), size);
 }
 

@@ -19,8 +19,7 @@ constexpr size_t kShownLineBytes = 400;
 bool reportsError(std::string_view line) {
   constexpr std::array kMarks{
       "ERROR", "FATAL", "PANIC", "error:", "Error:", "Error ", "Fatal:", "fatal:"};
-  return std::ranges::any_of(
-      kMarks, [&](const char* mark) { return line.find(mark) != std::string_view::npos; });
+  return std::ranges::any_of(kMarks, [&](const char* mark) { return line.contains(mark); });
 }
 
 }  // namespace

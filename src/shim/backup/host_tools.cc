@@ -156,8 +156,7 @@ Result<BackupFindings> markSnapshot(const BackupSnapshot& fresh, const Restic& r
 
 Result<void> forgetSnapshots(const BackupSnapshots& expired, const Restic& restic) {
   Result<void> forgotten = restic.forget(expired);
-  if (!forgotten && forgotten.error().message.find("Remove(<snapshot/") == std::string::npos)
-    return forgotten;
+  if (!forgotten && !forgotten.error().message.contains("Remove(<snapshot/")) return forgotten;
   CCTL_TRY(const BackupSnapshots left, restic.list());
   if (std::ranges::count(left, expired.front().id, &BackupSnapshot::id) == 0) return {};
   return fail(Code::kFailed, "the storage refuses that; if it is append-only, set `keep: forever`");

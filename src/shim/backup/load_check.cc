@@ -56,7 +56,7 @@ std::optional<TrialDump> dumpIfBelow(const InsideCommand& dump, uint64_t limit) 
 }
 
 Error explainLoadFailure(Error error) {
-  if (error.message.find("already exists") != std::string::npos)
+  if (error.message.contains("already exists"))
     error.message +=
         "; if the program creates that at its start, let `load` delete it first, and apply. "
         "That makes a new snapshot, so name this one with --snapshot in a restore";

@@ -20,9 +20,7 @@ std::set<uint64_t> inodesMappedForWriting() {
     const std::string maps = readFile(fmt::format("/proc/{}/maps", pid)).value_or("");
     for (const std::string_view line : splitAt(maps, "\n")) {
       const std::vector<std::string_view> fields = splitAt(line, " ");
-      if (fields.size() < 5 || !fields[1].ends_with('s') ||
-          fields[1].find('w') == std::string_view::npos)
-        continue;
+      if (fields.size() < 5 || !fields[1].ends_with('s') || !fields[1].contains('w')) continue;
       uint64_t inode = 0;
       std::from_chars(fields[4].begin(), fields[4].end(), inode);
       inodes.insert(inode);

@@ -45,7 +45,7 @@ std::vector<std::string> backupWords(const BackupSnapshot& snapshot,
 std::string literalPattern(std::string_view path) {
   std::string pattern;
   for (const char letter : path) {
-    if (std::string_view("\\[]*?").find(letter) != std::string_view::npos) pattern += '\\';
+    if (std::string_view("\\[]*?").contains(letter)) pattern += '\\';
     pattern += letter;
   }
   return pattern;
@@ -74,8 +74,7 @@ Result<void> checkAllSaved(const BlockingProcess& restic, const std::string& cwd
   for (const std::string& item : skipped) {
     const std::string path = item.starts_with('/') ? item : paths::join(cwd, item);
     // JSON cannot spell every name, and a misspelled one would seem to be gone.
-    if (!path.starts_with(cwd) || path.find("\uFFFD") != std::string::npos ||
-        !hasVanishedSince(path, began))
+    if (!path.starts_with(cwd) || path.contains("\uFFFD") || !hasVanishedSince(path, began))
       return fail(Code::kFailed, "restic cannot read {}", path);
   }
   return {};
@@ -149,8 +148,7 @@ Result<BackupSnapshots> Restic::list(const std::string& wanted) const {
     Result<void> ended = restic->wait(deadline_);
     if (!ended && saysRepositoryIsMissing(readableResticErrors(restic->keptErrors())))
       ended.error().code = Code::kNotFound;
-    if (!ended && is_first && ended.error().message.find("Load(<snapshot/") != std::string::npos)
-      continue;
+    if (!ended && is_first && ended.error().message.contains("Load(<snapshot/")) continue;
     CCTL_CHECK(ended);
     CCTL_TRY(BackupSnapshots all, contentsOf(output).and_then(parseSnapshots));
     if (!saysListIsPartial(restic->keptErrors()) || std::ranges::any_of(all, is_wanted)) return all;
@@ -171,7 +169,7 @@ Result<uint64_t> Restic::sizeOf(const std::string& id) const {
 }
 
 bool Restic::restoresHoles() const {
-  return run({"restore", "--help"}).value_or("").find("--sparse") != std::string::npos;
+  return run({"restore", "--help"}).value_or("").contains("--sparse");
 }
 
 Result<void> Restic::create() const {

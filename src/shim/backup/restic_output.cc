@@ -69,8 +69,7 @@ void readSnapshotTag(std::string_view tag, BackupSnapshot& snapshot) {
 }
 
 bool hasAnyOf(std::string_view text, std::initializer_list<std::string_view> phrases) {
-  return std::ranges::any_of(phrases,
-                             [&](auto one) { return text.find(one) != std::string_view::npos; });
+  return std::ranges::any_of(phrases, [&](auto one) { return text.contains(one); });
 }
 
 }  // namespace

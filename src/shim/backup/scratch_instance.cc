@@ -41,9 +41,7 @@ Result<Fd> bindScratchNotify() {
 bool hasNotifiedReady(const Fd& socket) {
   std::array<char, 4096> text{};
   for (ssize_t got = 0; (got = ::recv(socket.get(), text.data(), text.size(), 0)) > 0;)
-    if (std::string_view(text.data(), static_cast<size_t>(got)).find("READY=1") !=
-        std::string_view::npos)
-      return true;
+    if (std::string_view(text.data(), static_cast<size_t>(got)).contains("READY=1")) return true;
   return false;
 }
 

@@ -29,8 +29,7 @@ Result<std::string> runIntegrityPragma(const OpenDatabase& database, const char*
                                         fmt::format("pragma {}({})", pragma, most_findings)},
                            .deadline = deadline});
   for (const char* words : {"disk image is malformed", "not a database"})
-    if (!said && said.error().message.find(words) != std::string::npos)
-      said.error().code = Code::kCorrupt;
+    if (!said && said.error().message.contains(words)) said.error().code = Code::kCorrupt;
   CCTL_TRY(const std::string text, std::move(said));
   if (text == "ok\n") return "";
   constexpr size_t kMostShownLines = 2;  // the first may only name the database

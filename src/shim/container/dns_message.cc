@@ -53,7 +53,7 @@ std::optional<DnsQuestion> dnsQuestionOf(std::string_view query) {
   while (at < query.size() && query[at] != 0) {
     const size_t length = static_cast<uint8_t>(query[at]);
     const std::string_view label = query.substr(at + 1, length);
-    if (length > kLongestDnsLabel || label.find('.') != std::string_view::npos) return std::nullopt;
+    if (length > kLongestDnsLabel || label.contains('.')) return std::nullopt;
     if (at != kDnsHeaderBytes) question.name += '.';
     for (const char c : label)
       question.name += c >= 'A' && c <= 'Z' ? static_cast<char>(c | 32) : c;

@@ -51,8 +51,7 @@ std::string privateHosts(const ContainerOrder& order, std::string_view of_host) 
   for (const std::string_view line : splitAt(of_host, "\n")) {
     std::vector<std::string_view> words = wordsBeforeComment(line);
     std::erase_if(words, [&](std::string_view name) { return own.contains(name); });
-    if (words.size() > 1 && !words[0].starts_with("127.") &&
-        words[0].find(':') == std::string_view::npos)
+    if (words.size() > 1 && !words[0].starts_with("127.") && !words[0].contains(':'))
       text += fmt::format("{}\n", fmt::join(words, " "));
   }
   return text;
@@ -65,7 +64,7 @@ std::string privateResolvConf(std::string_view of_host, bool has_links) {
       text += fmt::format("{}\n", fmt::join(words, " "));
   // With 0, a link's name is tried before the search domains. musl would then never search. It
   // takes the first value of a line, and finds the links in /etc/hosts; others take the last.
-  const auto has = [&](const char* part) { return text.find(part) != std::string::npos; };
+  const auto has = [&](const char* part) { return text.contains(part); };
   if (has_links && (has("\nsearch ") || has("\ndomain ")) && !has("ndots:"))
     text += "options ndots:1 ndots:0\n";
   return text;

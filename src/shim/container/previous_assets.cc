@@ -16,7 +16,7 @@ namespace {
 // Sprockets loads whichever of its manifests sorts first.
 bool isAssetBelow(const ImageEntry& entry, const std::string& prefix) {
   return entry.kind == ImageEntry::Kind::kFile && entry.path.starts_with(prefix) &&
-         entry.path.find("/.sprockets-manifest-") == std::string::npos;
+         !entry.path.contains("/.sprockets-manifest-");
 }
 
 class AssetCopier {

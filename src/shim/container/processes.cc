@@ -19,7 +19,7 @@ std::vector<int> nearestDescendants(int pid) {
 // The line "NSpid:" ends with its number in its own namespace.
 bool isFirstInNamespace(int pid) {
   const std::string status = readFile(fmt::format("/proc/{}/status", pid)).value_or("");
-  return status.find("\t1\nNSpgid:") != std::string::npos;
+  return status.contains("\t1\nNSpgid:");
 }
 
 }  // namespace

@@ -20,7 +20,7 @@ constexpr Millis kVersionTimeout{2'000};
 
 // Debian 12's pasta, which has the fault, prints no version. Debian 13's has this option.
 bool isOldPasta(const CommandResult& help) {
-  return !help.output.empty() && help.output.find("--map-host-loopback") == std::string::npos;
+  return !help.output.empty() && !help.output.contains("--map-host-loopback");
 }
 
 class ContainerTrial final : public Request {

@@ -54,7 +54,7 @@ protocol::DataList listDataCopies(const std::string& root, const std::string& se
 Result<protocol::DataInfo> inspectDataCopy(const std::string& root,
                                            const protocol::DataInfoRequest& request) {
   const auto& [service, index] = request.instance;
-  if (request.set_aside.find('/') != std::string::npos)
+  if (request.set_aside.contains('/'))
     return fail(Code::kBadInput, "the tag of a copy cannot contain a slash");
   CCTL_TRY(protocol::DataInfo info,
            inspectTree(request.set_aside.empty()

@@ -61,8 +61,7 @@ Result<std::vector<std::string>> findLastingFiles(const std::string& dir,
   if (tops.empty() || !exists(dir)) return files;
   CCTL_TRY(const Fd data, openFile(dir, O_RDONLY | O_DIRECTORY));
   for (const std::string& top : tops) {
-    if (top.empty() || top.starts_with('/') ||
-        fmt::format("/{}/", top).find("/../") != std::string::npos)
+    if (top.empty() || top.starts_with('/') || fmt::format("/{}/", top).contains("/../"))
       return fail(Code::kBadInput, "\"{}\" is no path in the data directory", printable(top));
     const std::string found = lastingFileIn(data, top, 0, true, skipped);
     const std::string name = printable(found.substr(found.starts_with("./") ? 2 : 0));

@@ -46,7 +46,7 @@ void addTableRow(std::string_view table, const std::vector<std::string_view>& wo
 void addStatRow(const std::vector<std::string_view>& columns, ObservedProxy& proxy) {
   constexpr size_t kScur = 4, kStot = 7, kEcon = 13, kEresp = 14, kWredis = 16, kHrsp1xx = 39,
                    kHrsp4xx = 42, kHrsp5xx = 43, kHrspOther = 44;
-  if (columns.size() <= kHrspOther || columns[1].find(':') == std::string_view::npos) return;
+  if (columns.size() <= kHrspOther || !columns[1].contains(':')) return;
   const auto sum = [&](size_t first, size_t last) {
     uint64_t count = 0;
     for (size_t i = first; i <= last; ++i) count += counterIn<uint64_t>(columns[i]);
@@ -120,7 +120,7 @@ Result<ObservedProxy> parseProxyAnswer(std::string_view answer) {
       proxy.node = words.back();
     else if (words.size() > 2 && words[1] == "table:")
       table = words[2];
-    else if (words[0].find(',') != std::string_view::npos)
+    else if (words[0].contains(','))
       addStatRow(splitAt(line, ","), proxy);
     else if (words[0].ends_with(".pem"))
       proxy.certificate_files.emplace(words[0]);

@@ -279,7 +279,7 @@ RouteTargets targetsOfRoute(const IngressRoute& route, const std::vector<Endpoin
     if (port == 0)
       found.problem = fmt::format("{} has no port {}, which its deployed route needs", one.instance,
                                   route.port);
-    else if (!parseNetwork(one.address) || one.address.find('/') != std::string::npos)
+    else if (!parseNetwork(one.address) || one.address.contains('/'))
       found.problem = fmt::format("{} has no IP address", one.instance);
     else if (one.state == EndpointState::kReady)
       found.ready.push_back({one.instance, one.host, {one.address, port}});

@@ -102,7 +102,7 @@ Result<void> writeProxyCertificates(const std::string& root,
   CCTL_TRY(const auto names, listDir(paths::join(dir, paths::kIngressCertificates)));
   for (const std::string& name : names)
     if (const std::string file = paths::join(paths::kIngressCertificates, name);
-        list.find(file) == std::string::npos)
+        !list.contains(file))
       CCTL_CHECK(removeTree(paths::join(dir, file)));
   return {};
 }

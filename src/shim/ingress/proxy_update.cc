@@ -40,7 +40,7 @@ void ProxyUpdate::send(std::deque<ProxyCommand> commands, Next next) {
       [this, rest = std::move(commands),
        then = std::move(next)](Result<std::string> answer) mutable {
         if (!answer) return finish(answer.error().message);
-        if (answer->find(rest.front().success) == std::string::npos) {
+        if (!answer->contains(rest.front().success)) {
           std::ranges::replace(*answer, '\n', ' ');
           return then(fmt::format("HAProxy answered \"{:.200}\"", *answer));
         }

@@ -10,7 +10,7 @@
 namespace cctl::shim {
 
 Result<std::string> chooseHostAddress(const std::string& root, const std::string& reached) {
-  const auto is_ipv6 = [](const std::string& one) { return one.find(':') != std::string::npos; };
+  const auto is_ipv6 = [](const std::string& one) { return one.contains(':'); };
   std::string recorded = loadIdentity(root).value_or(Identity()).advertise;
   if (is_ipv6(recorded) == is_ipv6(reached)) return reached;
   if (std::ranges::count(localAddresses(), recorded) > 0) return recorded;

@@ -88,7 +88,7 @@ std::optional<Fd> findRemovedLock(const std::string& root) {
   const std::string real_root = withoutLinks(root);
   const std::string option = fmt::format("--root{0}{1}{0}", '\0', root);
   for (const int pid : allPids()) {
-    if (commandLineOf(pid).find(option) == std::string::npos) continue;
+    if (!commandLineOf(pid).contains(option)) continue;
     const std::string directory = fmt::format("/proc/{}/fd", pid);
     for (const std::string& number : listDir(directory).value_or(std::vector<std::string>()))
       if (auto lock = openIfRemovedLock(real_root, paths::join(directory, number))) return lock;
@@ -138,8 +138,7 @@ RunningShim runningShimFacts(const std::string& root) {
 bool lastShimRanBeforeBoot(const std::string& root) {
   const std::string facts = readFile(paths::shimInfo(root), 4096).value_or("");
   const std::string boot = bootId();
-  return !boot.empty() && facts.find(fmt::format("\n{}", kBootLine)) != std::string::npos &&
-         facts.find(boot) == std::string::npos;
+  return !boot.empty() && facts.contains(fmt::format("\n{}", kBootLine)) && !facts.contains(boot);
 }
 
 int runningShim(const std::string& root) { return runningShimFacts(root).pid; }

@@ -62,7 +62,7 @@ Result<void> chooseProgram(const GenerationSpec& spec, const LaunchFacts& facts,
   // By its path in the release, where a virtualenv's Python looks for pyvenv.cfg.
   if (release && release->leadsToHost(relative))
     return use_host_file(paths::join(facts.release_dir, relative));
-  const bool is_bare = name.find('/') == std::string::npos;
+  const bool is_bare = !name.contains('/');
   if (release && (!is_bare || release->resolve(relative)))
     return useReleaseFile(facts, relative, launch);
   if (!is_bare)

@@ -12,9 +12,7 @@ Launch planForShim(Purpose purpose, std::vector<std::string> argv,
   Launch launch;
   launch.purpose = purpose;
   const std::string& name = argv.front();
-  launch.path = name.find('/') != std::string::npos
-                    ? name
-                    : findProgram(name, env.at("PATH"), isExecutableFile);
+  launch.path = name.contains('/') ? name : findProgram(name, env.at("PATH"), isExecutableFile);
   launch.argv = std::move(argv);
   launch.env = std::move(env);
   return launch;

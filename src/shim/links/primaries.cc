@@ -17,7 +17,7 @@ constexpr Millis kRecallsPrimariesFor{5'000};
 
 std::shared_ptr<const PrimaryWatch> Primaries::follow(const std::string& service) {
   const std::string* shown = names_.shown(service);
-  if (shown == nullptr || shown->find(R"("primary_probe":")") == std::string::npos) return nullptr;
+  if (shown == nullptr || !shown->contains(R"("primary_probe":")")) return nullptr;
   std::shared_ptr<PrimaryWatch> watch = replica_sets_[service].watch.lock();
   if (!watch)
     replica_sets_[service].watch = watch = std::make_shared<PrimaryWatch>(

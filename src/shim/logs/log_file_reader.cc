@@ -45,7 +45,7 @@ LogFileReader::LogFileReader(FoundLogFile found, const protocol::LogFilesRequest
     if (!from && archive_.emplace().open(Fd(::fcntl(file_.get(), F_DUPFD_CLOEXEC, 0))))
       stage_ = Stage::kExisting;
     is_plain_text_ = false;
-  } else if (head_.find('\0') != std::string::npos && tail.find('\0') != std::string::npos) {
+  } else if (head_.contains('\0') && tail.contains('\0')) {
     problem_ = "skipped: it is a binary file";
     is_plain_text_ = false;
   } else if (from) {

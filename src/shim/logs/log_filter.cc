@@ -34,7 +34,7 @@ LogFilter::LogFilter(std::string grep, int context)
       is_plain_(true) {}
 
 void LogFilter::take(std::string_view prefix, std::string_view text, std::string& selected) {
-  const bool matches = text.find(grep_) != std::string_view::npos;
+  const bool matches = text.contains(grep_);
   if (!matches && after_ == 0) {
     if (context_ == 0) return;
     before_.push_back(fmt::format("{}{}\n", prefix, text));

@@ -44,8 +44,7 @@ Result<void> addPastSecrets(const std::string& root, const protocol::InstanceRef
   constexpr size_t kMostKept = 200;
   std::vector<std::string> all = readPastSecrets(root, ref);
   for (const std::string& one : secrets)
-    if (one.find('\0') == std::string::npos && std::ranges::count(all, one) == 0)
-      all.push_back(one);
+    if (!one.contains('\0') && std::ranges::count(all, one) == 0) all.push_back(one);
   if (const std::optional<std::string> lines = readIfShort(log))
     std::erase_if(all, [&](const std::string& one) { return redact(*lines, {one}) == *lines; });
   if (all.empty()) return removePastSecrets(root, ref);

@@ -49,7 +49,7 @@ void Witness::read() {
   if (got < 0 && (errno == EAGAIN || errno == EINTR)) return;
   if (got < 0) return finish(resultOfErrno(errno));
   received_.append(buffer.data(), static_cast<size_t>(got));
-  if (received_.starts_with("SSH-") || received_.find("\nSSH-") != std::string::npos)
+  if (received_.starts_with("SSH-") || received_.contains("\nSSH-"))
     return finish(WitnessResult::kBanner);
   if (got == 0 || received_.size() > kMaxGreeting) finish(WitnessResult::kRefused);
 }

@@ -33,8 +33,7 @@ constexpr useconds_t kVethPollMicros = 50'000;
 std::vector<std::string> hostInterfaces() {
   std::vector<std::string> names = listDir(kInterfaceSettings).value_or(std::vector<std::string>());
   std::erase_if(names, [](const std::string& name) {
-    return name == "all" || name == "default" || name == "lo" ||
-           name.find('"') != std::string::npos;
+    return name == "all" || name == "default" || name == "lo" || name.contains('"');
   });
   return names;
 }
@@ -87,7 +86,7 @@ Result<void> changeTrustedZone(const char* action) {
 // firewall-cmd is slow, so it is asked only if nftables does not show the entry.
 bool isInTrustedZone(std::string_view ruleset) {
   const std::string rule = fmt::format("\"{}*\" goto filter_IN_trusted", kNatInterfacePrefix);
-  return ruleset.find(rule) != std::string_view::npos ||
+  return ruleset.contains(rule) ||
          runHostProgram({"firewall-cmd", "--zone=trusted",
                          fmt::format("--query-interface={}+", kNatInterfacePrefix)});
 }
@@ -103,8 +102,7 @@ void askOtherFirewalls(NatState& state, std::string_view ruleset) {
                                added.error().message);
     break;
   }
-  const bool has_firewalld =
-      ruleset.find("table inet firewalld") != std::string_view::npos || exists("/run/firewalld");
+  const bool has_firewalld = ruleset.contains("table inet firewalld") || exists("/run/firewalld");
   if (!has_firewalld || (state.in_firewalld && isInTrustedZone(ruleset)) ||
       !runHostProgram({"firewall-cmd", "--state"}))
     return;

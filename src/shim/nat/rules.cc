@@ -116,9 +116,7 @@ std::string findDroppingChain(std::string_view ruleset, std::string_view hook) {
   std::string found;
   bool has_exception = false;
   for (const std::string_view line : splitAt(ruleset, "\n")) {
-    const auto has = [&](std::string_view text) {
-      return line.find(text) != std::string_view::npos;
-    };
+    const auto has = [&](std::string_view text) { return line.contains(text); };
     if (line.starts_with("table ")) table = line.substr(6, line.rfind(' ') - 6);
     if (line.starts_with("\tchain ")) chain = line.substr(7, line.rfind(' ') - 7);
     has_exception |= has(kNatInterfacePrefix);

@@ -37,8 +37,7 @@ std::vector<std::string> localAddresses() {
     if (one->ifa_addr == nullptr || (one->ifa_flags & IFF_UP) == 0) continue;
     std::string text = routableText(*one->ifa_addr);
     if (text.empty()) continue;
-    const bool is_default =
-        routes.find(fmt::format("\n{}\t00000000\t", one->ifa_name)) != std::string::npos;
+    const bool is_default = routes.contains(fmt::format("\n{}\t00000000\t", one->ifa_name));
     by_rank[one->ifa_addr->sa_family != AF_INET ? 2
             : is_default                        ? 0
                                                 : 1]

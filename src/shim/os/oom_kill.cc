@@ -14,7 +14,7 @@ namespace cctl::shim {
 
 // "3,812,90514023,-;Out of memory: Killed process 4711 (java) …". The third field has microseconds.
 bool reportsOomKill(std::string_view record, int pid, Millis since) {
-  if (record.find(fmt::format("Killed process {} (", pid)) == std::string_view::npos) return false;
+  if (!record.contains(fmt::format("Killed process {} (", pid))) return false;
   const std::vector<std::string_view> fields = splitAt(record, ",");
   int64_t time = 0;
   if (fields.size() > 2) std::from_chars(fields[2].begin(), fields[2].end(), time);
@@ -44,7 +44,7 @@ void OomLog::readNewRecords() {
     if (size < 0 && errno == EPIPE) continue;  // the next records were overwritten
     if (size <= 0) return;
     const std::string_view record(buffer.data(), static_cast<size_t>(size));
-    if (record.find("Killed process ") != std::string_view::npos) kills_.emplace_back(record);
+    if (record.contains("Killed process ")) kills_.emplace_back(record);
     if (kills_.size() > kMostKills) kills_.pop_front();
   }
 }

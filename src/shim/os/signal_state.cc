@@ -28,7 +28,7 @@ bool mayAwaitSignals(const std::string& thread) {
   if (const auto call = readFile(thread + "/syscall"))
     return call->starts_with(fmt::format("{} ", SYS_rt_sigtimedwait));
   const std::string function = readFile(thread + "/wchan").value_or("0");
-  return function == "0" || function.find("sigtimedwait") != std::string::npos;
+  return function == "0" || function.contains("sigtimedwait");
 }
 
 }  // namespace
@@ -50,8 +50,7 @@ bool handlesSignal(int pid, int signal) {
   for (const std::string& id : listDir(process + "/task").value_or(std::vector<std::string>())) {
     const std::string thread = fmt::format("{}/task/{}", process, id);
     const std::string own = readFile(thread + "/status").value_or("");
-    if (maskHasSignal(own, "SigBlk", signal) || own.find("\nState:\tZ") != std::string::npos)
-      continue;
+    if (maskHasSignal(own, "SigBlk", signal) || own.contains("\nState:\tZ")) continue;
     if (mayAwaitSignals(thread)) return true;
     reaches_a_thread = true;
   }
@@ -62,8 +61,8 @@ bool defersSignal(int pid, int signal) {
   const auto status = readFile(fmt::format("/proc/{}/status", pid));
   // After TERM, PostgreSQL refuses new clients and waits for the idle ones, and saves nothing.
   if (!status || (signal == SIGTERM && status->starts_with("Name:\tpostgres\n"))) return false;
-  return status->find("\nState:\tZ") == std::string::npos &&
-         !maskHasSignal(*status, "SigIgn", signal) && handlesSignal(pid, signal);
+  return !status->contains("\nState:\tZ") && !maskHasSignal(*status, "SigIgn", signal) &&
+         handlesSignal(pid, signal);
 }
 
 }  // namespace cctl::shim

@@ -86,9 +86,9 @@ std::string containerHostname(const protocol::GenerationSpec& spec) {
 // The address at which a container reaches its host: the published one, on which published ports
 // listen. An entry of the host's /etc/hosts takes precedence.
 std::string hostAddressFor(const Host& host, const ContainerSettings& settings) {
-  if (readFile("/etc/hosts").value_or("").find(kNameOfHost) != std::string::npos) return "";
+  if (readFile("/etc/hosts").value_or("").contains(kNameOfHost)) return "";
   std::vector<std::string> own = localAddresses();
-  std::erase_if(own, [](const std::string& one) { return one.find(':') != std::string::npos; });
+  std::erase_if(own, [](const std::string& one) { return one.contains(':'); });
   for (const std::string& preferred : {settings.address, host.identity.advertise})
     if (std::ranges::count(own, preferred) > 0) return preferred;
   return own.empty() ? "" : own.front();

@@ -47,8 +47,7 @@ std::string multiarchPrefix(const std::string& machine) {
 class LibraryFinder {
  public:
   explicit LibraryFinder(const std::string& machine)
-      : elf_class_(machine.find("64") != std::string::npos || machine == "s390x" ? ELFCLASS64
-                                                                                 : ELFCLASS32),
+      : elf_class_(machine.contains("64") || machine == "s390x" ? ELFCLASS64 : ELFCLASS32),
         cache_(readFile("/etc/ld.so.cache").value_or("")) {
     for (const std::string parent : {"/lib", "/usr/lib"})
       for (const std::string& name : listDir(parent).value_or(std::vector<std::string>()))

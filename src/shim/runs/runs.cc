@@ -38,8 +38,7 @@ Result<std::string> runDirOf(const std::string& root, const std::string& service
                              const std::string& id) {
   CCTL_CHECK(parseServiceName(service));
   const auto is_allowed = [](char c) {
-    return std::isalnum(static_cast<unsigned char>(c)) != 0 ||
-           std::string_view("._-+").find(c) != std::string_view::npos;
+    return std::isalnum(static_cast<unsigned char>(c)) != 0 || std::string_view("._-+").contains(c);
   };
   if (id.empty() || id.size() > kMaxRunId || id.front() == '.' ||
       !std::all_of(id.begin(), id.end(), is_allowed))

@@ -49,7 +49,7 @@ bool isBootIdInCoreName(std::string_view field) {
 
 std::optional<Collector> collectorOfPattern(std::string_view pattern) {
   if (!pattern.starts_with('|') && !pattern.starts_with('@')) return std::nullopt;
-  const auto has = [&](std::string_view part) { return pattern.find(part) != pattern.npos; };
+  const auto has = [&](std::string_view part) { return pattern.contains(part); };
   if (has("apport")) return Collector::kApport;
   if (has("systemd") && has("coredump")) return Collector::kSystemd;
   return std::nullopt;
@@ -94,7 +94,7 @@ std::optional<StoredCore> findStoredCore(const WantedCore& wanted) {
     for (const std::string& name : listDir(dir).value_or(std::vector<std::string>())) {
       const std::string path = paths::join(dir, name);
       struct stat info{};
-      if (name.find(pid) == std::string::npos || ::lstat(path.c_str(), &info) != 0) continue;
+      if (!name.contains(pid) || ::lstat(path.c_str(), &info) != 0) continue;
       auto core = matchStoredCore(collector, name, timeOfKeptFile(std::nullopt, info), wanted);
       if (!core) continue;
       core->path = path;

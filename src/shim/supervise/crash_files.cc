@@ -201,7 +201,7 @@ std::string versionByMappedFiles(const Host& host, const std::string& service, i
   for (const ReleaseManifest* release : host.store.releases(service)) {
     const std::string dir = paths::releaseDir("", service, release->version) + "/";
     for (const std::string& path : mapped.all)
-      if (path.find(dir) != std::string::npos) return release->version;
+      if (path.contains(dir)) return release->version;
   }
   return {};
 }
@@ -221,8 +221,7 @@ std::string versionByTime(const Host& host, const protocol::InstanceRef& ref, Wa
 void collectFromWorkingDir(const Host& host, const protocol::InstanceRef& ref,
                            const std::string& dir, bool is_own) {
   const CorePattern pattern = readCorePattern();
-  const bool has_cores =
-      !pattern.piped() && pattern.writes() && pattern.text.find('/') == std::string::npos;
+  const bool has_cores = !pattern.piped() && pattern.writes() && !pattern.text.contains('/');
   for (const std::string& name : namesOrNone(dir)) {
     CrashedProcess worker{.ref = ref,
                           .version = "",
@@ -283,7 +282,7 @@ std::string startDirOf(const std::string& root, const protocol::GenerationSpec& 
 
 std::string whyNoCore(const CorePattern& pattern, const Launch& launch) {
   const std::string dir = placeOfCore(pattern, launch.cwd).first;
-  if (pattern.piped() || !pattern.writes() || dir.find('%') != std::string::npos ||
+  if (pattern.piped() || !pattern.writes() || dir.contains('%') ||
       ((launch.capabilities >> CAP_DAC_OVERRIDE) & 1) != 0)
     return {};
   const UserRights rights(launch.user);

@@ -44,7 +44,7 @@ bool hasSignalDispatcher(int pid) {
 bool isJvm(int pid) {
   if (executableNameOf(pid) != "java" && !hasSignalDispatcher(pid)) return false;
   const auto map = readFile(fmt::format("/proc/{}/maps", pid), kLongestMemoryMap);
-  return map && map->find("/libjvm.so") != std::string::npos;
+  return map && map->contains("/libjvm.so");
 }
 
 }  // namespace

@@ -40,13 +40,13 @@ void noteDebugLine(std::string_view line, ClientLog& log) {
     log.is_signing = true;
   } else if (line.starts_with("Authentications that can continue")) {
     log.is_signing = false;
-  } else if (line.find(kPenaltyBanner) != std::string_view::npos) {
+  } else if (line.contains(kPenaltyBanner)) {
     log.penalized = true;
   }
 }
 
 void noteComplaint(std::string_view line, ClientLog& log) {
-  const auto has = [&](std::string_view text) { return line.find(text) != std::string_view::npos; };
+  const auto has = [&](std::string_view text) { return line.contains(text); };
   // The wording depends on whether a reset meets the connect, the write or the read.
   const bool has_ended = has("_exchange_identification: ") || has("Connection reset by ") ||
                          has("Connection closed by ") || has("Broken pipe");

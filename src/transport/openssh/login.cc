@@ -100,7 +100,7 @@ Result<Fd> awaitControlSocket(const GuardedProcess& master, const std::string& p
 Error loginError(const OpensshLogin& login, const ClientLog& log, int exit_status) {
   const ResolvedHost& host = login.host;
   // For a certificate, ssh's own text says why it is invalid.
-  if (log.unknown_host && log.host_key_type.find("-cert-") == std::string::npos) {
+  if (log.unknown_host && !log.host_key_type.contains("-cert-")) {
     return unknownKeyError(login.target.name, knownHostsName(host.knownName(), host.knownPort()),
                            log.host_key_type, log.host_key_fingerprint, host.newKeysFile());
   }

@@ -51,8 +51,7 @@ void Cluster::log(const std::string& line) {
 }
 
 bool Cluster::wasLogged(const std::string& text) const {
-  return std::ranges::any_of(
-      trace, [&](const std::string& line) { return line.find(text) != std::string::npos; });
+  return std::ranges::any_of(trace, [&](const std::string& line) { return line.contains(text); });
 }
 
 bool Cluster::hasRunHook(const std::string& version) const {

@@ -72,7 +72,7 @@ std::optional<Command> CommandLine::command(const Inventory* checkout) const {
     return scale(word(1), has("--reset") ? std::nullopt : std::optional(std::stoi(word(2))),
                  common);
   for (const ops::Action action : {ops::Action::kDrain, ops::Action::kUndrain})
-    if (name == ops::actionName(action) && word(1).find('/') != std::string::npos)
+    if (name == ops::actionName(action) && word(1).contains('/'))
       return lifecycle(action, word(1), common);
   if (name == "migrate" && words.size() == 3 && !has("--from"))
     return migrate(word(1), word(2), common);

@@ -28,8 +28,7 @@ void DecisionChecks::end(const OpenRequest& request, const Outcome& outcome) {
     expect(setting_, setting, "a pipeline has undone a rollback");
     // A retire also removes the stored secrets, which would stop only this service by chance.
     const bool lacks_secrets = !request.overlaps && !cluster_.registry_was_restored &&
-                               outcome.error &&
-                               outcome.error->message.find("secret") != std::string::npos;
+                               outcome.error && outcome.error->message.contains("secret");
     if (is_retired_ && (is_clear || lacks_secrets))
       cluster_.reportOnce("decision", "a pipeline has undone a retire");
   } else {

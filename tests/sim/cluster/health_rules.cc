@@ -22,7 +22,7 @@ class Api {
       world().editFile("cluster.yaml", fmt::format("host{}: {{}}", i),
                        fmt::format("host{}: {{labels: {{rack: {}}}}}", i, i == 4 ? "b" : "a"));
     world().putService("api",
-                       more.find("failover") == std::string::npos
+                       !more.contains("failover")
                            ? fmt::format("{{hosts: \"host[3-{}]\"}}", 2 + count)
                            : fmt::format("{{group: back, count: {}, spread: rack}}", count),
                        more);
@@ -200,13 +200,12 @@ void checkSpread(Rules& rules) {
                      api.world().desired("api").placement == placement &&
                          api.stage().cluster().wasLogged("ended: drain host5"));
   api.play("power-off host4; wait 15000");
-  rules.emplace_back(
-      "one rack is no problem while the other is down",
-      api.ready().find("host4") == std::string::npos && !api.hasProblem("crowded//api/"));
+  rules.emplace_back("one rack is no problem while the other is down",
+                     !api.ready().contains("host4") && !api.hasProblem("crowded//api/"));
   api.play("boot host4; wait 30000");
   rules.emplace_back("it is one once the other is back", api.hasProblem("crowded//api/"));
-  rules.emplace_back("the advice resolves it", checkAdvice(api.stage(), 0).empty() &&
-                                                   api.ready().find("host4") != std::string::npos);
+  rules.emplace_back("the advice resolves it",
+                     checkAdvice(api.stage(), 0).empty() && api.ready().contains("host4"));
 }
 
 void checkReturn(Rules& rules) {

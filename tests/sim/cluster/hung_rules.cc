@@ -44,7 +44,7 @@ class WitnessedApi {
   bool notes(const std::string& text) {
     for (const serve::ClusterProblem& problem : stage_.problems())
       for (const std::string& note : problem.notes)
-        if (note.starts_with("api/") && note.find(text) != std::string::npos) return true;
+        if (note.starts_with("api/") && note.contains(text)) return true;
     return false;
   }
   bool hasOldCopy() {

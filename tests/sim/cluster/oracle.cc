@@ -49,9 +49,8 @@ bool isAbout(const serve::ClusterProblem& problem, const std::string& service, c
 bool reports(const serve::ClusterProblem& problem, const std::string& service, const Found& one) {
   return isAbout(problem, service, one) &&
          std::ranges::any_of(reportsByKind().at(one.kind), [&](const std::string& sign) {
-           const bool is_text = sign.find(' ') != std::string::npos;
-           return is_text ? problem.kindName() == "difference" &&
-                                problem.text.find(sign) != std::string::npos
+           const bool is_text = sign.contains(' ');
+           return is_text ? problem.kindName() == "difference" && problem.text.contains(sign)
                           : problem.kindName() == sign;
          });
 }
@@ -81,7 +80,7 @@ struct Observer {
            !cluster.broken.contains({host, service});
   }
   bool has(const std::string& key, const std::string& text) const {
-    return world.read(key).value.text.find(text) != std::string::npos;
+    return world.read(key).value.text.contains(text);
   }
   bool isDrained(const std::string& host) const { return has("host/" + host, "\"drained\":true"); }
 
@@ -378,8 +377,7 @@ bool checkRoutes(const Observer& see, Violations& found) {
     bool has_route =
         !digest.empty() && served.contains(service);  // if every copy of the spec was wiped
     for (const auto& [name, host] : see.world.hosts)
-      if (host.specs.contains(digest))
-        has_route = host.specs.at(digest)->find("\"route\"") != std::string::npos;
+      if (host.specs.contains(digest)) has_route = host.specs.at(digest)->contains("\"route\"");
     if (has_route) claiming.insert(service);
   }
   const bool is_reported = std::ranges::any_of(see.problems, [](const auto& one) {
@@ -395,8 +393,7 @@ bool checkRoutes(const Observer& see, Violations& found) {
     const std::string digest = see.world.desired(route.service).spec_digest;
     const bool needs_password = std::ranges::any_of(see.world.hosts, [&](const auto& host) {
       const auto spec = host.second.specs.find(digest);
-      return spec != host.second.specs.end() &&
-             spec->second->find("basic_auth") != std::string::npos;
+      return spec != host.second.specs.end() && spec->second->contains("basic_auth");
     });
     if (needs_password && route.options.users.empty() && !is_reported)
       found.emplace_back("route: the proxy lacks its users");

@@ -75,7 +75,7 @@ void Receivers::notifyPerson(Receiver& pager, const std::string& key, const Json
   const std::string text = dumpJson(trigger);
   Notification& last = pager.notifications[key];
   if (pager.open[key] == WallTime::max()) {
-    if (last.severity != "critical" && text.find("has become critical") != std::string::npos)
+    if (last.severity != "critical" && text.contains("has become critical"))
       cluster_.reportOnce("pagerduty", "this rise in severity notifies nobody: " + text);
     return;
   }
@@ -114,7 +114,7 @@ void Receivers::accept(const std::string& name, const Json& message, bool is_ans
     // A leader may die before it has stored an answer. An alert can turn critical several times.
     const std::string read = is_answered ? dumpJson(alert) + leaderRecord() : "";
     if (std::exchange(receiver.last_read[id], read) == read && is_answered &&
-        read.find("has become critical") == std::string::npos)
+        !read.contains("has become critical"))
       cluster_.reportOnce("chat", "it has got this again: " + dumpJson(alert));
   }
 }

@@ -184,8 +184,7 @@ void Requests::checkDone(const OpenRequest& request, const std::string& service)
             request.is_disturbed,
         "it is not so");
   for (const auto& [index, host] : desired.placement)
-    if (line.word(1).find('/') == std::string::npos ||
-        line.word(1) == fmt::format("{}/{}", service, index))
+    if (!line.word(1).contains('/') || line.word(1) == fmt::format("{}/{}", service, index))
       if (!request.checkout.lacks_host5 || host != "host5")
         checkInstance(request, {service, index}, desired);
 }

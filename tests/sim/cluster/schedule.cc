@@ -224,7 +224,7 @@ class Dice {
 };
 
 Setup setupOf(const std::string& event) {
-  const auto has = [&](const char* word) { return event.find(word) != std::string::npos; };
+  const auto has = [&](const char* word) { return event.contains(word); };
   return {has("no-masters")          ? Masters::kNone
           : has("installed-masters") ? Masters::kInstalled
                                      : Masters::kForeground,

@@ -19,7 +19,7 @@ bool hasUncommittedText(const FakeHost& host) {
   for (const auto& [ref, instance] : host.instances)
     if (const FakeGeneration* now = host.currentGeneration(ref))
       for (const auto& [name, value] : now->spec->env) text += value;
-  return text.find(kUncommittedText) != std::string::npos;
+  return text.contains(kUncommittedText);
 }
 
 bool maySendWeb(const CommandLine& line) {

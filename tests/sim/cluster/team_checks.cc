@@ -71,7 +71,7 @@ void TeamChecks::end(Handle member, const Outcome& outcome) {
   const std::string name = line.word(0);
   if (name == "deploy" && line.word(1) == "web" && outcome.done() && !line.has("--pipeline") &&
       !outcome.warned("commits were not recorded") &&
-      cluster_.world.read("commits/web").value.text.find(member->commit) == std::string::npos)
+      !cluster_.world.read("commits/web").value.text.contains(member->commit))
     cluster_.reportOnce("commit", "that of a deploy is not recorded");
   auto bundle = bundledInventory(cluster_.world);
   if (line.has("--colleague") && !member->overlaps && !cluster_.registry_was_restored &&

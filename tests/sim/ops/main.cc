@@ -167,8 +167,7 @@ int catchMutants() {
     std::string caught;
     eachRound(all, options, [&](const Round& round, const std::string& name) {
       for (const std::string& one : round.violations)
-        if (one.find(mutant.caught_as) != std::string::npos)
-          caught = fmt::format("{} ({})", one, name);
+        if (one.contains(mutant.caught_as)) caught = fmt::format("{} ({})", one, name);
       return caught.empty();
     });
     std::cout << mutant.rule << ": " << (caught.empty() ? "NOT CAUGHT" : caught) << "\n";

@@ -466,7 +466,7 @@ class SimProcess final : public OpenProcess, public ops::EventSink {
 
 bool Outcome::warned(std::string_view text) const {
   return std::any_of(warnings.begin(), warnings.end(),
-                     [&](const std::string& one) { return one.find(text) != std::string::npos; });
+                     [&](const std::string& one) { return one.contains(text); });
 }
 
 std::string Outcome::text() const {

@@ -104,7 +104,7 @@ class FakeBackupTools final : public BackupTools {
     edit(record);
     const bool has_restored =
         std::ranges::any_of(machine_.repository, &BackupSnapshot::is_before_restore);
-    require(has_restored || (record.failure.find("--force") == std::string::npos &&
+    require(has_restored || (!record.failure.contains("--force") &&
                              !record.failure.starts_with("it cannot tell")),
             Invariant::kBackupNotRefused, "the instance's own data is refused");
     if (record == machine_.disk.backup) return {};

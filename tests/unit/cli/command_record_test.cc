@@ -116,7 +116,7 @@ std::string playProblemsOf(const std::string& step) {
 
 std::string playbookText(const CommandShape& command, const Words& words) {
   const auto is_unknown = [](const std::string& problems) {
-    return problems.find("unknown key") != std::string::npos;
+    return problems.contains("unknown key");
   };
   const std::string bare = playProblemsOf(fmt::format("{{{}: {{}}}}", words.front()));
   if (words.size() > 1 || is_unknown(bare)) return "";

@@ -43,7 +43,7 @@ TEST_CASE("commands: each has one row, and each option of a row exists") {
 TEST_CASE("commands: the help names each command that a master runs for a token") {
   const std::string help = dumpJson(helpJson(shapeOf(commandTable())).at("notes"));
   for (const std::string_view name : commandsForTokens())
-    CHECK_MESSAGE(help.find(fmt::format("`{}`", name)) != std::string::npos, name);
+    CHECK_MESSAGE(help.contains(fmt::format("`{}`", name)), name);
 }
 
 TEST_CASE("commands: --host narrows the monitoring commands, and reaches a master as --limit") {

@@ -26,7 +26,7 @@ std::vector<std::string> exampleArguments(const std::string& line) {
   std::vector<std::string> words(1);
   bool quoted = false;
   for (const char c : line.substr(start + kProgram.size())) {
-    if (!quoted && std::string_view("|)<>").find(c) != std::string_view::npos) break;
+    if (!quoted && std::string_view("|)<>").contains(c)) break;
     if (c == '\'')
       quoted = !quoted;
     else if (c == ' ' && !quoted)
@@ -105,9 +105,9 @@ TEST_CASE("help: an entry replaces the texts of the table and can be reused") {
   for (const char* part : {"Usage: clusterctl one [options] NAME\n", "Also from the table\n",
                            "  -o, --out FILE            Write it there. (default: a.txt)\n",
                            "  # Why\n  clusterctl one x\n", "'clusterctl help one'"})
-    CHECK_MESSAGE(help.find(part) != std::string::npos, part);
-  CHECK(help.find("Two lines.") == std::string::npos);
-  CHECK(fullHelp(one).find("  - Two lines.\n") != std::string::npos);
+    CHECK_MESSAGE(help.contains(part), part);
+  CHECK(!help.contains("Two lines."));
+  CHECK(fullHelp(one).contains("  - Two lines.\n"));
 }
 
 TEST_CASE("help: mistakes in the reference are reported") {

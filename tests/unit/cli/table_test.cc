@@ -48,12 +48,12 @@ TEST_CASE("table: a long last cell goes below its row in full") {
 }
 
 TEST_CASE("table: the widest column is shortened last, between characters") {
-  CHECK(fittedTo(23).find("sudoku-sö…  ready\n") != std::string::npos);
+  CHECK(fittedTo(23).contains("sudoku-sö…  ready\n"));
   for (size_t columns = 21; columns < 70; ++columns) {
     std::istringstream lines(fittedTo(columns, "last exit status 3"));
     for (std::string line; std::getline(lines, line);) CHECK(widthOf(line) <= columns);
   }
-  CHECK(fittedTo(1, "note").find("ready") != std::string::npos);
+  CHECK(fittedTo(1, "note").contains("ready"));
 }
 
 TEST_CASE("transfer: the bar sums all hosts and shows the average rate") {

@@ -17,7 +17,7 @@ TEST_CASE("timings: repeated steps are added up, and the last one counts up to n
   }
   CHECK(timings.json() == Json::parse(R"([{"step": "load", "count": 1, "ms": 10},
       {"step": "start", "count": 2, "ms": 60}, {"step": "stop", "count": 1, "ms": 30}])"));
-  CHECK(timings.text().find("60 ms    60%") != std::string::npos);
+  CHECK(timings.text().contains("60 ms    60%"));
 }
 
 }  // namespace

@@ -82,7 +82,7 @@ TEST_CASE("a stream arrives in parts, and the handler learns that the client lef
       {"GET", urlOf(*server)}, generous(), nullptr,
       [](std::string_view part) -> Result<void> { return fail(Code::kConflict, "got {}", part); });
   REQUIRE(!response);
-  CHECK(response.error().message.find("got f") != std::string::npos);
+  CHECK(response.error().message.contains("got f"));
   CHECK(awaitToken(noticed));
 }
 
@@ -113,7 +113,7 @@ TEST_CASE("a streamed request has no size limit, and its unread rest is no reque
   const std::string refused =
       RawClient(*server, "PUT /y" + head + "Expect: 100-continue\r\n\r\n").readToEnd();
   CHECK(refused.starts_with("HTTP/1.1 403"));
-  CHECK(refused.find("Connection: close") != std::string::npos);
+  CHECK(refused.contains("Connection: close"));
   RawClient cut(*server, "PUT /x" + head + "\r\npart");
   cut.stopSending();
   CHECK(cut.readToEnd().starts_with("HTTP/1.1 400"));
@@ -150,7 +150,7 @@ TEST_CASE("the client can be cancelled, and reports a closed port without the pa
       {"GET", fmt::format("http://127.0.0.1:{}/secret", ntohs(address.sin_port))}, generous());
   REQUIRE(!refused);
   CHECK(refused.error().code == Code::kUnreachable);
-  CHECK(refused.error().message.find("secret") == std::string::npos);
+  CHECK(!refused.error().message.contains("secret"));
 }
 
 TEST_CASE("TLS verifies the issuer and the name") {
@@ -193,8 +193,8 @@ TEST_CASE("the server answers pipelined and chunked requests") {
           "POST /a HTTP/1.1\r\nHost: a\r\nTransfer-Encoding: chunked\r\n\r\n2\r\nhi\r\n0\r\n\r\n"
           "\r\nHEAD /b HTTP/1.1\r\nHost: a\r\n\r\nGET /c HTTP/1.0\r\n\r\n")
           .readToEnd();
-  CHECK(answer.find("<POST /a hi>") != std::string::npos);
-  CHECK(answer.find("/b") == std::string::npos);
+  CHECK(answer.contains("<POST /a hi>"));
+  CHECK(!answer.contains("/b"));
   CHECK(answer.ends_with("<GET /c >"));
 }
 
@@ -238,7 +238,7 @@ TEST_CASE("the server refuses ambiguous and oversized requests, and closes the c
     const std::string answer =
         RawClient(*server, one.second + "GET / HTTP/1.1\r\n\r\n").readToEnd();
     CHECK(answer.substr(0, 12) == "HTTP/1.1 " + one.first);
-    CHECK(answer.find("<GET") == std::string::npos);
+    CHECK(!answer.contains("<GET"));
   }
 }
 

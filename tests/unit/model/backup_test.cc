@@ -20,7 +20,7 @@ TEST_CASE("backup: settings that could not bring the data back are rejected") {
   for (const auto& one : cases) {
     const std::string found =
         fixture::manifestProblems("service: s\nplace: {hosts: [host1]}\n" + one.first);
-    CHECK_MESSAGE(found.find(one.second) != std::string::npos, found);
+    CHECK_MESSAGE(found.contains(one.second), found);
   }
 }
 

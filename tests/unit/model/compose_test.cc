@@ -33,12 +33,12 @@ class Imported {
 
   const Conversion& result() const { return result_; }
   void reports(const char* text) const {
-    CHECK_MESSAGE(findings_.find(text) != std::string::npos, text, " in ", findings_);
+    CHECK_MESSAGE(findings_.contains(text), text, " in ", findings_);
   }
   void has(const char* service, const char* text) const {
     INFO(findings_);
     const std::string& manifest = result_.files.at(fmt::format("services/{}.yaml", service));
-    CHECK_MESSAGE(manifest.find(text) != std::string::npos, text, " in ", manifest);
+    CHECK_MESSAGE(manifest.contains(text), text, " in ", manifest);
   }
 
   void hides(const char* word) const {

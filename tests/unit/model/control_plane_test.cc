@@ -143,7 +143,7 @@ alerts:
   CHECK(!renderWebhook(webhook, {}));
   const auto wrong = renderWebhook(webhook, {{"hook", "hunter22"}});
   REQUIRE(!wrong);
-  CHECK(wrong.error().message.find("hunter22") == std::string::npos);
+  CHECK(!wrong.error().message.contains("hunter22"));
 }
 
 TEST_CASE("control plane: pagers, credentials and heartbeats name their secret") {

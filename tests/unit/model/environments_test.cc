@@ -60,10 +60,8 @@ TEST_CASE("environments: a setting that an inherited manifest shadows is a warni
   };
   const std::string hosts = "hosts: {p1: , p2: {vars: {a: unused}}}\n";
   CHECK(warnings(hosts).empty());
-  CHECK(warnings(hosts + "secrets: {key: {env: B}}").find("`overrides.web.secrets.key`") !=
-        std::string::npos);
-  CHECK(warnings("hosts: {p1: {vars: {a: b}}}").find("`overrides.web.vars.a`") !=
-        std::string::npos);
+  CHECK(warnings(hosts + "secrets: {key: {env: B}}").contains("`overrides.web.secrets.key`"));
+  CHECK(warnings("hosts: {p1: {vars: {a: b}}}").contains("`overrides.web.vars.a`"));
   CHECK(warnings(hosts + "vars: {a: b}\noverrides: {web: {vars: {a: c}}}").empty());
 }
 

@@ -63,8 +63,7 @@ TEST_CASE("guests: a manifest that cannot work is refused") {
   for (const auto& one : refusals) {
     const Result<Inventory> loaded = albumBeside(one.first);
     REQUIRE_MESSAGE(!loaded, one.first);
-    CHECK_MESSAGE(loaded.error().message.find(one.second) != std::string::npos,
-                  loaded.error().message);
+    CHECK_MESSAGE(loaded.error().message.contains(one.second), loaded.error().message);
   }
 }
 

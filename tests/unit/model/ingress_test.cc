@@ -70,7 +70,7 @@ TEST_CASE("ingress: serve.route and wildcards are refused where they would be un
       {acme, "domain: a.test", "`route: {host:"}};
   for (const auto& one : cases) {
     const std::string refusal = refusalOf(std::string(fixture::kCluster) + one[0], kWeb + one[1]);
-    CHECK_MESSAGE(refusal.find(one[2]) != std::string::npos, refusal);
+    CHECK_MESSAGE(refusal.contains(one[2]), refusal);
   }
 }
 
@@ -148,7 +148,7 @@ TEST_CASE("ingress: users need cheap, salted hashes, and an error quotes none") 
            fmt::format("a:{}'", hash), fmt::format("a:{0}\na:{0}", hash)}) {
     const auto users = parseRouteUsers(text);
     REQUIRE_FALSE(users);
-    CHECK(users.error().message.find("xxx") == std::string::npos);
+    CHECK(!users.error().message.contains("xxx"));
   }
 }
 
@@ -158,7 +158,7 @@ TEST_CASE("ingress: two services cannot claim one route") {
        {"inv/services/a.yaml", "service: api\n" + kKeys + "route: {host: A.test}"},
        {"inv/services/w.yaml", kWeb + "route: {host: a.test, path: /}"}});
   CHECK(fixture::textOf(loadInventory(files, "inv").problems)
-            .find("a.test/ is already a route of api") != std::string::npos);
+            .contains("a.test/ is already a route of api"));
 }
 
 TEST_CASE("ingress: a route's certificate may come from a collection of secrets") {

@@ -28,9 +28,7 @@ std::string portsOf(int count, const char* value) {
   return text;
 }
 
-bool mentions(const std::string& text, std::string_view part) {
-  return text.find(part) != std::string::npos;
-}
+bool mentions(const std::string& text, std::string_view part) { return text.contains(part); }
 
 }  // namespace
 

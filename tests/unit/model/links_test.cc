@@ -88,7 +88,7 @@ TEST_CASE("links: a wrong one is one error on its line") {
     INFO(text);
     CHECK(loaded.problems.size() == 1);
     CHECK(text.starts_with("inv/services/app.yaml:4:"));
-    CHECK(text.find(one.second) != std::string::npos);
+    CHECK(text.contains(one.second));
   }
 }
 
@@ -104,7 +104,7 @@ TEST_CASE("urlhost puts only an IPv6 address in brackets") {
 TEST_CASE("links: an instance beyond the count is a warning") {
   const LoadedInventory loaded = loadWith("connect: {x: {service: shards, instance: 3}}");
   CHECK(loaded.problems.empty());
-  CHECK(fixture::textOf(loaded.warnings).find("instance 3 may not exist") != std::string::npos);
+  CHECK(fixture::textOf(loaded.warnings).contains("instance 3 may not exist"));
 }
 
 TEST_CASE("links: the only TCP port and the only stateful instance are made explicit") {

@@ -14,7 +14,7 @@ namespace cctl::fixture {
 // that place and with `expected` in its text.
 inline void checkMarkedProblem(std::string cluster, std::string manifest,
                                const std::string& expected) {
-  const bool in_cluster = cluster.find('^') != std::string::npos;
+  const bool in_cluster = cluster.contains('^');
   std::string& text = in_cluster ? cluster : manifest;
   const std::string before = text.substr(0, text.find('^'));
   text.erase(before.size(), 1);
@@ -25,7 +25,7 @@ inline void checkMarkedProblem(std::string cluster, std::string manifest,
   INFO(text, "\n", textOf(problems));
   CHECK(problems.size() == 1);
   CHECK(textOf(problems).starts_with(where.text() + ": "));
-  CHECK(textOf(problems).find(expected) != std::string::npos);
+  CHECK(textOf(problems).contains(expected));
 }
 
 }  // namespace cctl::fixture

@@ -43,7 +43,7 @@ TEST_CASE("rules: a refusal lists the hosts by reason") {
   for (const char* part :
        {"h2: port 80 is taken by another instance of web", "h3: port 80 is taken by other",
         "h[4-5]: down", "h6: drained until 'clusterctl undrain h6'"})
-    CHECK_MESSAGE(text.find(part) != std::string::npos, text);
+    CHECK_MESSAGE(text.contains(part), text);
 }
 
 TEST_CASE("rules: a deploy takes a down host, and then another service's port, as last resorts") {
@@ -179,7 +179,7 @@ TEST_CASE("shortages: a neighbor can make room for a pinned service") {
   Manifest& db = world.service("db", 1, 3, {1});
   db.place = {};
   db.place.hosts = {hostAt(1)};
-  CHECK(warningsOf(world, db, {kGiB}).at(0).find("migrate web/0 --to h2") != std::string::npos);
+  CHECK(warningsOf(world, db, {kGiB}).at(0).contains("migrate web/0 --to h2"));
 }
 
 TEST_CASE("shortages: CPU limits warn only if one exceeds the host") {

@@ -8,7 +8,7 @@ TEST_CASE("primary: keys that do not fit it are rejected") {
     const std::string found = fixture::manifestProblems(
         "service: s\nplace: {hosts: [host1]}\nrun: [a]\nprimary: {http: \"api:/primary\"}\n" +
         keys);
-    CHECK_MESSAGE(found.find(text) != std::string::npos, found);
+    CHECK_MESSAGE(found.contains(text), found);
   };
   for (const char* text :
        {"has no port \"api\"", "needs a stateful service", "needs `health.ready`"})

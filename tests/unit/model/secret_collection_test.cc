@@ -41,10 +41,10 @@ TEST_CASE("secret collections: an ambiguous line is refused by its number, witho
     const auto values = parsedCollection(fmt::format("Z='1\n2'\n{}\n", line));
     REQUIRE_FALSE(values);
     CHECK(values.error().message.starts_with("line 3: "));
-    CHECK(values.error().message.find("hunter2") == std::string::npos);
+    CHECK(!values.error().message.contains("hunter2"));
   }
   CHECK_FALSE(parsedCollection("OUTER=other\nA=$OUTER"));
-  CHECK(parsedCollection(R"({"A": hunter2})").error().message.find("hunter") == std::string::npos);
+  CHECK(!parsedCollection(R"({"A": hunter2})").error().message.contains("hunter"));
 }
 
 TEST_CASE("secret collections: what sops prints arrives unchanged") {
@@ -62,7 +62,7 @@ TEST_CASE("secret collections: no format repeats the text in an error") {
     for (const char* text : {"hunter2", "A: *hunter2", "A: !hunter2 x", "A=hunter2\nA=other"}) {
       const auto values = parseSecretCollection(text, format, {});
       REQUIRE_FALSE(values);
-      CHECK(values.error().message.find("hunter2") == std::string::npos);
+      CHECK(!values.error().message.contains("hunter2"));
     }
 }
 

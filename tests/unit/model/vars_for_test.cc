@@ -30,7 +30,7 @@ bool rpcHasProblem(const std::string& manifest, std::string_view text) {
   const std::string problems = fixture::manifestProblems(manifest);
   INFO(problems);
   CHECK_FALSE(problems.empty());
-  return problems.find(text) != std::string::npos;
+  return problems.contains(text);
 }
 
 std::string rpcWarnings(const std::string& manifest) {
@@ -92,19 +92,18 @@ TEST_CASE("vars_for: mistakes") {
   CHECK(rpcHasProblem(with("[{hosts: [solvers], vars: {}}]"), "there is no host \"solvers\""));
   CHECK(rpcHasProblem(with("[{instances: [-1], vars: {}}]"), "vars_for.instances"));
   CHECK(rpcHasProblem(with("[{instance: 0, vars: {}}]"), "instances"));
-  CHECK(rpcWarnings(with("[{instances: 3, vars: {cache: 2G}}]")).find("no rpc/3") !=
-        std::string::npos);
+  CHECK(rpcWarnings(with("[{instances: 3, vars: {cache: 2G}}]")).contains("no rpc/3"));
   CHECK(rpcWarnings(with("[{instances: [2, 3], vars: {cache: 2G}}]")).empty());
   CHECK(rpcWarnings("service: rpc\nplace: {hosts: [host1]}\nrun: [rpc]\n"
                     "vars_for: [{hosts: host2, vars: {a: b}}]\n")
-            .find("does not let rpc run on host2") != std::string::npos);
+            .contains("does not let rpc run on host2"));
 }
 
 TEST_CASE("vars_for: a name that nothing uses is a warning") {
   const std::string keys = "vars: {cache: 1G}\nvars_for: [{instances: 0, vars: {cahce: 8G}}]\n";
   const std::string warnings = rpcWarnings(rpcWith(keys));
-  CHECK(warnings.find("nothing in rpc uses vars.cahce") != std::string::npos);
-  CHECK(warnings.find("cache") != std::string::npos);
+  CHECK(warnings.contains("nothing in rpc uses vars.cahce"));
+  CHECK(warnings.contains("cache"));
   CHECK(rpcWarnings(rpcWith("vars: {cache: 1G}\nvars_for: [{instances: 0, vars: {cache: 8G}}]\n",
                             "{{#vars}}{{cache}}{{/vars}}"))
             .empty());
@@ -127,12 +126,12 @@ TEST_CASE("vars_for: every instance needs each variable on every host") {
   CHECK(rpcWarnings(rpcWith("vars_for: [{instances: [0, 1, 2], vars: {cache: 1G}}]\n")).empty());
   CHECK(rpcWarnings(rpcWith("vars: {tls: false}\nvars_for: [{instances: 2, vars: {tls: no}}]\n",
                             "{{#vars.tls}}on{{/vars.tls}}"))
-            .find("no counts as true") != std::string::npos);
+            .contains("no counts as true"));
 }
 
 TEST_CASE("a manifest that hides a host's or a group's value gets a warning") {
   const std::string hides = rpcWith("vars: {zone: west}\n", "{{vars.zone}}");
-  CHECK(rpcWarnings(hides).find("rpc ignores vars.zone of host4") != std::string::npos);
+  CHECK(rpcWarnings(hides).contains("rpc ignores vars.zone of host4"));
   CHECK(rpcWarnings(rpcWith("vars: {zone: east}\n", "{{vars.zone}}")).empty());
   CHECK(rpcWarnings(hides + "vars_for: [{hosts: host4, vars: {zone: east}}]\n").empty());
   const LoadedInventory grouped = fixture::load(
@@ -140,7 +139,7 @@ TEST_CASE("a manifest that hides a host's or a group's value gets a warning") {
       "groups: {big: {hosts: 'host[2-3]', vars: {zone: north}}}\n",
       hides);
   REQUIRE(grouped.warnings.size() == 1);
-  CHECK(grouped.warnings[0].message.find("vars.zone of host[2-3]") != std::string::npos);
+  CHECK(grouped.warnings[0].message.contains("vars.zone of host[2-3]"));
 }
 
 TEST_CASE("vars_for: `secrets` hides its values") {
@@ -151,8 +150,7 @@ TEST_CASE("vars_for: `secrets` hides its values") {
   CHECK(renderInstance(sampleInput(inventory, rpc)).value().secrets ==
         std::vector<std::string>{"first"});
   const std::string shown = writeYaml(sourceWithoutSecrets(inventory, rpc));
-  for (const char* value : {"default", "first", "huge", "last"})
-    CHECK(shown.find(value) == std::string::npos);
+  for (const char* value : {"default", "first", "huge", "last"}) CHECK(!shown.contains(value));
   CHECK(rpcHasProblem(rpcWith(std::string(kCacheEntries) + "secrets: [cache]\n"), "too short"));
 }
 
@@ -182,8 +180,8 @@ TEST_CASE("the filter xml refuses what XML cannot hold, without showing the valu
   input.secrets["key"] = "hunter\x1b";
   const auto rendered = renderInstance(input);
   REQUIRE_FALSE(rendered);
-  CHECK(rendered.error().message.find("secret.key has a control character") != std::string::npos);
-  CHECK(rendered.error().message.find("hunter") == std::string::npos);
+  CHECK(rendered.error().message.contains("secret.key has a control character"));
+  CHECK(!rendered.error().message.contains("hunter"));
   CHECK(rpcHasProblem(rpcWith("", "{{root | html}}"), "urlencode, urlhost, xml, json and raw"));
 }
 

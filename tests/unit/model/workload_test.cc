@@ -289,7 +289,7 @@ TEST_CASE("workload: a shell variable in env gets a warning") {
         fixture::load(fixture::kCluster, kHead + ("env: {A: '" + value + "'}")).warnings);
   };
   CHECK(warnings("x${DB}").starts_with("inv/services/s.yaml:4:10: env.A: ${DB} is passed as it"));
-  CHECK(warnings("${DB:-x}").find("{env: DB}") != std::string::npos);
+  CHECK(warnings("${DB:-x}").contains("{env: DB}"));
   for (const char* value : {"$5", "${{service}}", "${", "${}"}) CHECK(warnings(value).empty());
 }
 

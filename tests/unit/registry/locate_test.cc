@@ -54,7 +54,7 @@ TEST_CASE("locating the registry: hung disks end in an error, and never in an em
     const auto read = QuorumRegisters(hosts, givingUpAfter(Millis(20))).read("a");
     REQUIRE_FALSE(read);
     CHECK(read.error().code == Code::kNoQuorum);
-    CHECK(read.error().message.find("has not answered") != std::string::npos);
+    CHECK(read.error().message.contains("has not answered"));
   }
 }
 

@@ -33,7 +33,7 @@ TEST_CASE("dotenv variables that double on each line are refused") {
   for (int i = 0; i < 60; ++i) text += fmt::format("A{0}=$A{1}$A{1}\n", i + 1, i);
   const auto values = parseDotenv(text, [](const std::string&) { return std::nullopt; });
   REQUIRE_FALSE(values);
-  CHECK(values.error().message.find("expand to more than") != std::string::npos);
+  CHECK(values.error().message.contains("expand to more than"));
 }
 
 }  // namespace

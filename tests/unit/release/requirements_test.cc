@@ -36,9 +36,9 @@ TEST_CASE("requirements: the target of an absolute link must exist") {
 TEST_CASE("requirements: the interpreter of the program is named, and no other") {
   const std::set<std::string> python = {"/usr/bin/python3"};
   for (const char* program : {"venv/bin/gunicorn", "{{release_dir}}/venv/bin/gunicorn"})
-    CHECK(unmet(program, python).find("interpreter /build/venv/bin/python,") != std::string::npos);
+    CHECK(unmet(program, python).contains("interpreter /build/venv/bin/python,"));
   CHECK(unmet("venv/bin/gunicorn", python, false, "/build").empty());
-  CHECK(unmet("serve", python).find("interpreter node,") != std::string::npos);
+  CHECK(unmet("serve", python).contains("interpreter node,"));
   CHECK(unmet("serve", {"/usr/bin/python3", "/usr/local/bin/node"}).empty());
   CHECK(unmet("serve", python, true).empty());
 }

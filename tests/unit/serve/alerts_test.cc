@@ -132,8 +132,7 @@ TEST_CASE_FIXTURE(AlertWorld, "alerts: a promised failover that fails is correct
   }
   REQUIRE(sent.size() == 2);
   CHECK(sent[1].id == sent[0].id);
-  CHECK(sent[1].text.find("web/1: failover has failed, and is being retried: no room") !=
-        std::string::npos);
+  CHECK(sent[1].text.contains("web/1: failover has failed, and is being retried: no room"));
 }
 
 TEST_CASE_FIXTURE(AlertWorld, "alerts: a failed failover that completes is corrected once") {
@@ -144,11 +143,11 @@ TEST_CASE_FIXTURE(AlertWorld, "alerts: a failed failover that completes is corre
   CHECK(turn() == Messages{"host-down"});
   cluster.model().updateObstacles([](ops::Obstacles& all) { all.clear(); });
   CHECK(after(10).empty());
-  CHECK(ledger.state.open.at("host-down/host2").message.find("has failed") == std::string::npos);
+  CHECK(!ledger.state.open.at("host-down/host2").message.contains("has failed"));
   cluster.changeService("web", [](ServiceView& web) { web.desired.placement[1] = "host3"; });
   CHECK(after(30) == Messages{"failover", "host-down"});
   CHECK(sent.back().id == sent.front().id);
-  CHECK(sent.back().text.find("has failed") == std::string::npos);
+  CHECK(!sent.back().text.contains("has failed"));
 }
 
 TEST_CASE_FIXTURE(AlertWorld, "alerts: the text of a service's alert follows its problems") {
@@ -218,7 +217,7 @@ TEST_CASE("alerts: a successor reports the failover, and resolves the outage und
   CHECK(world.turn() == Messages{"host-down"});
   world.cluster.setHostState("host2", HostState::kDown);
   CHECK(world.turn() == Messages{"host-down"});
-  CHECK(world.sent.back().text.find("web/1: failover is due 10s") != std::string::npos);
+  CHECK(world.sent.back().text.contains("web/1: failover is due 10s"));
   world.cluster.changeService("web", [](ServiceView& web) { web.desired.placement[1] = "host3"; });
   world.cluster.setHostState("host2", HostState::kSuspect);
   world.changeLeader();

@@ -280,13 +280,13 @@ TEST_CASE_FIXTURE(ApiWithDeployToken,
     const std::string path(route.pattern);
     CAPTURE(path);
     CHECK(askAbout(route, "web-admin").status == 403);
-    if (route.method == "GET" && path.find('*') == std::string::npos) {
+    if (route.method == "GET" && !path.contains('*')) {
       CHECK(sendAs(deploy, "GET", path).status == 403);
       CHECK(sendAs(deploy, "GET", path + "?host=host1").status == 403);
       CHECK(sendAs(deploy, "GET", path + "?service=web&service=web-admin").status / 100 == 4);
     }
     const http::Response own = askAbout(route, "web");
-    CHECK(own.body.find("web-admin") == std::string::npos);
+    CHECK(!own.body.contains("web-admin"));
     if (own.status != 403)
       allowed.push_back(route.pattern.substr(std::string_view("/api/v1/").size()));
   }
@@ -523,7 +523,7 @@ TEST_CASE_FIXTURE(RunningApi, "Consul's API ignores case, and only it takes a to
   CHECK(sendAs("wrong", "GET", "/v1/catalog/nodes?token=" + read).status == 200);
   CHECK(sendAs("", "GET", "/api/v1/hosts?token=" + read).status == 401);
   for (const char* path : {"/v1/none?token=", "/v1/catalog/nodes?wait=x&token=", "/v1//?token="})
-    CHECK(sendAs("", "GET", path + read).body.find(read) == std::string::npos);
+    CHECK(!sendAs("", "GET", path + read).body.contains(read));
 }
 
 TEST_CASE("Consul's wait is a Go duration") {

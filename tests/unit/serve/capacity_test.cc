@@ -103,7 +103,7 @@ TEST_CASE_FIXTURE(SizedCluster, "capacity: a crowd is advised only a move that m
   };
   cluster.setHostState("host3", HostState::kDown);
   cluster.setHostState("host4", HostState::kDown);
-  CHECK(advice().find("host2") != std::string::npos);
+  CHECK(advice().contains("host2"));
   deployed_web.ports.front().fixed = 80;
   cluster.model().setManifest(deployed_web.service, std::make_shared<const Manifest>(deployed_web));
   CHECK(advice().empty());
@@ -124,7 +124,7 @@ TEST_CASE_FIXTURE(SizedCluster, "capacity: the answer is kept until something ch
        {"clusterctl_can_lose_any_host 0", R"(host_memory_reserved_bytes{host="host1"} 3221225472)",
         R"(host_instances_without_cpu_limit{host="host1"} 1)",
         R"(instance_at_risk{service="web",index="1",host="host2",outcome="overcommitted"} 1)"})
-    CHECK_MESSAGE(text.find(line) != std::string::npos, line);
+    CHECK_MESSAGE(text.contains(line), line);
 }
 
 TEST_CASE_FIXTURE(SizedCluster,

@@ -104,8 +104,8 @@ TEST_CASE("consul agent: a registration must match an instance of the host") {
   };
   CHECK(remarks({.name = "geo", .port = 8080, .tags = {"blue"}}).empty());
   CHECK(remarks({.name = "geo-admin", .port = 81}).empty());
-  CHECK(remarks({.name = "geo", .port = 81}).find("geo:admin") != std::string::npos);
-  CHECK(remarks({.name = "geo", .tags = {"red"}}).find("red") != std::string::npos);
+  CHECK(remarks({.name = "geo", .port = 81}).contains("geo:admin"));
+  CHECK(remarks({.name = "geo", .tags = {"red"}}).contains("red"));
   CHECK_FALSE(checkRegistration({.name = "geo", .port = 82}, sampleConfig(), here));
   CHECK_FALSE(checkRegistration({.name = "geo"}, sampleConfig(), {}));
 }

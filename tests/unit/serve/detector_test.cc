@@ -190,7 +190,7 @@ TEST_CASE(
   DetectorWorld world = healthyHosts();
   world.faults[DetectorWorld::host(3)] = HostFault::kPowerOff;
   CHECK(world.until(3, HostState::kDown) == Millis(3'000));
-  CHECK(world.verdicts.back().reason.find("could not reach it over SSH") != std::string::npos);
+  CHECK(world.verdicts.back().reason.contains("could not reach it over SSH"));
   world.faults.clear();
   CHECK(world.until(3, HostState::kUp) <= Millis(500));
 }

@@ -71,7 +71,7 @@ TEST_CASE(
   CHECK(run(world, failOverAs(1, world)).violations == Texts{});
   CHECK(world.serving("svc") == Texts{"host4 1", "host6 1"});
   for (const auto& [key, stored] : world.registers)  // 0.1.0 would report it as tampering
-    if (key.starts_with("history/")) CHECK(stored.value.text.find("\"term\"") == std::string::npos);
+    if (key.starts_with("history/")) CHECK(!stored.value.text.contains("\"term\""));
   world.heal();
   REQUIRE(world.running("svc") == Texts{"host4 1", "host5 1", "host6 1"});
   mustRun(world, sync());

@@ -30,8 +30,7 @@ struct ThreeInstances {
     std::string ids;
     for (const ClusterProblem& problem : currentProblems(summary)) {
       CHECK_FALSE(problem.next.empty());
-      CHECK(metrics.find("clusterctl_problem{kind=\"" + problem.kindName() + '"') !=
-            std::string::npos);
+      CHECK(metrics.contains("clusterctl_problem{kind=\"" + problem.kindName() + '"'));
       ids += (problem.critical ? "!" : "") + problem.id() + " ";
     }
     return ids;
@@ -85,8 +84,8 @@ TEST_CASE_FIXTURE(ThreeInstances, "each expiry is a problem and a series of its 
   cluster.model().setTokenExpiries(
       {{"token:a", "a", soon, std::chrono::days(2)}, {"token:b", "b", soon, std::chrono::days(2)}});
   CHECK(problems() == "expiry///token:a expiry///token:b ");
-  CHECK(metricsText(summarize(cluster.model().snapshot()), {}, {}).find(",item=\"token:b\"} 1") !=
-        std::string::npos);
+  CHECK(
+      metricsText(summarize(cluster.model().snapshot()), {}, {}).contains(",item=\"token:b\"} 1"));
 }
 
 TEST_CASE_FIXTURE(ThreeInstances, "no primary, two, and a lapsed standby are problems") {
@@ -120,7 +119,7 @@ TEST_CASE_FIXTURE(ThreeInstances, "no primary, two, and a lapsed standby are pro
   CHECK(first().alert.has_value());
   CHECK(first().notes.at(0).ends_with("'clusterctl apply web --skip-unreachable --without-data'"));
   cluster.setHostState("host3", HostState::kDown);
-  CHECK(problems().find("!primary//web/") != std::string::npos);
+  CHECK(problems().contains("!primary//web/"));
 }
 
 TEST_CASE_FIXTURE(ThreeInstances,
@@ -149,8 +148,8 @@ TEST_CASE_FIXTURE(ThreeInstances,
   lapse("host2");
   lapse("host3");
   for (const NextStep& step : first().next) {
-    CHECK(step.command.find("migrate") == std::string::npos);
-    CHECK((step.command.find("restart") == std::string::npos) == step.do_first.empty());
+    CHECK(!step.command.contains("migrate"));
+    CHECK((!step.command.contains("restart")) == step.do_first.empty());
   }
 }
 
@@ -517,7 +516,7 @@ TEST_CASE_FIXTURE(ThreeInstances, "metrics escape their labels") {
   for (const char* line : {R"(clusterctl_service_info{service="web",version="a\"b\\\n"} 1)",
                            R"(clusterctl_service_ready_instances{service="web"} 2)",
                            R"(clusterctl_instance_ready{service="web",index="1",host="host2"} 0)"})
-    CHECK_MESSAGE(text.find(line) != std::string::npos, line);
+    CHECK_MESSAGE(text.contains(line), line);
 }
 
 TEST_CASE_FIXTURE(ThreeInstances, "a peak, and errors that have ended, advise no change") {
@@ -539,7 +538,7 @@ TEST_CASE_FIXTURE(ThreeInstances, "a peak, and errors that have ended, advise no
   CHECK(all.size() == 1 + report.dead.size());
   for (const ClusterProblem& one : all) {
     CHECK(ops::remedyLines(one.next) == std::vector<std::string>{"next: clusterctl logs web"});
-    CHECK(one.text.find("firewall") == std::string::npos);
+    CHECK(!one.text.contains("firewall"));
   }
 }
 

@@ -35,8 +35,8 @@ TEST_CASE("timeline: a drain shows without the options for input and output") {
 
 TEST_CASE("timeline: a search finds the instance and the title of a row") {
   const std::string text = searchedText(timelineEntryOf(eventAt(10, "crash-loop", 1)));
-  CHECK(text.find("web/1 on host1") != std::string::npos);
-  CHECK(text.find("crash loop") != std::string::npos);
+  CHECK(text.contains("web/1 on host1"));
+  CHECK(text.contains("crash loop"));
 }
 
 TEST_CASE("outages: a restarted master does not list an open outage again") {

@@ -34,8 +34,7 @@ TEST_CASE("a container gets only the capabilities and system calls that it was g
     const Json config = Json::parse(runtimeConfig(order, facts));
     CHECK(config["process"]["capabilities"]["permitted"].size() == order.capabilities.size());
     return std::ranges::any_of(config["linux"]["seccomp"]["syscalls"], [](const Json& rule) {
-      return rule["action"] == "SCMP_ACT_ALLOW" &&
-             rule.dump().find("\"settimeofday\"") != std::string::npos;
+      return rule["action"] == "SCMP_ACT_ALLOW" && rule.dump().contains("\"settimeofday\"");
     });
   };
   CHECK_FALSE(may_set_time());

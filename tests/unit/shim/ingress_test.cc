@@ -103,9 +103,7 @@ TEST_CASE("ingress: a new server is ready before an old one is disabled") {
 
 TEST_CASE("ingress: a route whose users are missing admits nobody") {
   protocol::IngressRoute route = kTable.routes[0];
-  const auto denies = [&] {
-    return backendRules(kTable, route, {}).find("deny_status 503\n") != std::string::npos;
-  };
+  const auto denies = [&] { return backendRules(kTable, route, {}).contains("deny_status 503\n"); };
   CHECK_FALSE(denies());
   route.options.basic_auth = true;
   CHECK(denies());
@@ -227,7 +225,7 @@ TEST_CASE("ingress: unhealthy endpoints are the last resort, and a missing port 
   endpoints[0].ports["admin"] = 4;
   const RouteTargets found = targetsOfRoute(kTable.routes[0], endpoints);
   CHECK(found.targets == std::set<std::string>{"10.0.0.1:2"});
-  CHECK(found.problem.find("has no port http") != std::string::npos);
+  CHECK(found.problem.contains("has no port http"));
 }
 
 }  // namespace

@@ -40,7 +40,7 @@ TEST_CASE("log filter: a search cannot find a part of a masked secret") {
   };
   CHECK(search("hunter").empty());
   REQUIRE(search("key").size() == 1);
-  CHECK(search("key").front().find("hunter") == std::string::npos);
+  CHECK(!search("key").front().contains("hunter"));
 }
 
 TEST_CASE("log filter: a quoted secret is masked, also one that is new since the last read") {

@@ -30,7 +30,7 @@ TEST_CASE("newer format: journal events are reported and skipped, but stay in th
   Journal journal(dir.path(), loop);
   REQUIRE(journal.open());
   REQUIRE(journal.problems().size() == 1);
-  CHECK(journal.problems()[0].find("has format 2") != std::string::npos);
+  CHECK(journal.problems()[0].contains("has format 2"));
   journal.append({});
   std::vector<uint64_t> numbers;
   for (const protocol::Event& one : journal.read(0, std::nullopt, 10)) numbers.push_back(one.seq);

@@ -71,12 +71,12 @@ TEST_CASE("policy: a missing interpreter or loader is named") {
   };
   CHECK(describe_program("#! /no/ruby -w\n") ==
         "its interpreter /no/ruby is not installed on this host");
-  CHECK(describe_program("#!/bin/sh\r\n").find("carriage return") != std::string::npos);
+  CHECK(describe_program("#!/bin/sh\r\n").contains("carriage return"));
   for (const char* fine : {"#!/bin/sh\n", "#!", "", "\177ELF"}) CHECK(describe_program(fine) == "");
   std::string binary = readFile("/bin/true").value();
   CHECK(describe_program(binary) == "");
   binary.replace(binary.find("/ld-"), 4, "/no-");
-  CHECK(describe_program(binary).find("/no-") != std::string::npos);
+  CHECK(describe_program(binary).contains("/no-"));
 }
 
 TEST_CASE("policy: wrong commands, paths and ports in a spec are rejected") {

@@ -79,7 +79,7 @@ TEST_CASE_FIXTURE(StagingWorld, "stage: an unreachable failover host causes only
   manifest.failover = FailoverPolicy{};
   world.host(2).cut = true;
   const Outcome staged = stage();
-  CHECK(staged.text().find("spare hosts, for future failovers") != std::string::npos);
+  CHECK(staged.text().contains("spare hosts, for future failovers"));
   CHECK(staged.warned("so it did not get the copy of svc 1 that future failovers need"));
   CHECK_FALSE(isStagedOn(2));
   CHECK(isStagedOn(3));

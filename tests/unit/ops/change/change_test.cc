@@ -79,7 +79,7 @@ TEST_CASE("change: a rollback needs neither a dead host nor another observation"
       run(world, rollback("shop", "", [](auto& request) { request.skip_unreachable = true; }));
   CHECK(world.serving("shop-site") == std::vector<std::string>{"host1 1"});
   CHECK(world.desired("shop-report").version == "1");
-  CHECK(outcome.text().find("observing") == std::string::npos);
+  CHECK(!outcome.text().contains("observing"));
 }
 
 TEST_CASE("change: a host that keeps a copy of the spec is checked before it gets an instance") {
@@ -90,7 +90,7 @@ TEST_CASE("change: a host that keeps a copy of the spec is checked before it get
   mustRun(world, deploy("tool", "1"));
   world.host(2).releases = world.host(1).releases;
   REQUIRE(world.host(2).specs.size() == 1);
-  CHECK(run(world, migrate("tool/0", "host2")).text().find("absent") != std::string::npos);
+  CHECK(run(world, migrate("tool/0", "host2")).text().contains("absent"));
 }
 
 TEST_CASE("change: a rollback keeps a password, and names the routes that it changes") {
@@ -105,7 +105,7 @@ TEST_CASE("change: a rollback keeps a password, and names the routes that it cha
   ::unsetenv("CHANGE_STAFF");
   const Outcome outcome = run(world, rollback("shop"));
   REQUIRE_MESSAGE(outcome.done(), outcome.text());
-  CHECK(outcome.text().find("route b.test/ is removed") != std::string::npos);
+  CHECK(outcome.text().contains("route b.test/ is removed"));
   const auto& routes = world.host(2).ingress.routes;
   REQUIRE(routes.size() == 2);
   for (const auto& route : routes) CHECK(route.options.users.empty() == (route.path == "/"));
@@ -125,8 +125,7 @@ TEST_CASE("change: a rollback does not pass a protected address to a process wit
                          "basic_auth: '{{secret.staff}}'}}}\n");
     mustRun(world, deploy("shop", "2"));
     const Outcome outcome = run(world, rollback("shop"));
-    CHECK_MESSAGE(outcome.text().find("would lose its password") != std::string::npos,
-                  outcome.text());
+    CHECK_MESSAGE(outcome.text().contains("would lose its password"), outcome.text());
     CHECK(world.serving("shop-site") == std::vector<std::string>{"host1 2"});
   }
 }
@@ -152,7 +151,7 @@ TEST_CASE("change: a rollback without a readiness check is observed briefly") {
                   "service: worker\nplace: {hosts: [host1]}\nrun: [/bin/sh]\n" + upgrade);
     for (const char* version : {"1", "2"}) mustRun(world, deploy("worker", version));
     const Outcome outcome = run(world, rollback("worker"));
-    CHECK_MESSAGE(outcome.text().find("observing") != std::string::npos, outcome.text());
+    CHECK_MESSAGE(outcome.text().contains("observing"), outcome.text());
   }
 }
 

@@ -33,7 +33,7 @@ TEST_CASE_FIXTURE(MovedUploads, "file guards: a refusal and its override name th
   for (const char* name : {"blog", "shop"}) {
     const std::string finding =
         fmt::format("{}/0 would move without its `shared` files, such as uploads/a on host1", name);
-    CHECK(refusal.message.find(finding) != std::string::npos);
+    CHECK(refusal.message.contains(finding));
     CHECK(waived.warned("--without-data accepts that " + finding));
   }
 }

@@ -50,8 +50,7 @@ TEST_CASE("results: moves keep a canary and the others at their own targets") {
 TEST_CASE("results: the recorded revision does not follow from a secret's value") {
   const World one = worldWithToken();
   CHECK(one.desired("web").targets.values != worldWithToken().desired("web").targets.values);
-  for (const auto& [key, stored] : one.registers)
-    CHECK(stored.value.text.find("first-token") == std::string::npos);
+  for (const auto& [key, stored] : one.registers) CHECK(!stored.value.text.contains("first-token"));
 }
 
 TEST_CASE("results: an apply that a canary keeps from changing a secret fails") {

@@ -372,15 +372,13 @@ TEST_CASE("team: a move does not fall back to a superseded secret") {
   for (auto& [name, host] : world.hosts)
     std::erase_if(host.secrets, [](const auto& one) { return one.first.first == "web"; });
   ::setenv("TEAM_TOKEN", "first-token", 1);
-  CHECK(run(world, migrate("web/0", "host3")).text().find("lacks the change of secret token") !=
-        std::string::npos);
+  CHECK(run(world, migrate("web/0", "host3")).text().contains("lacks the change of secret token"));
 }
 
 TEST_CASE("team: the key of the digests is outside the registry, and its loss blocks nothing") {
   World world = teamWorld();
   const std::string key = world.host(1).secrets.at({ops::kDigestKeyOwner, ""}).values.at("key");
-  for (const auto& [name, stored] : world.registers)
-    CHECK(stored.value.text.find(key) == std::string::npos);
+  for (const auto& [name, stored] : world.registers) CHECK(!stored.value.text.contains(key));
   const JsonText before = world.read("superseded/web").value;
   for (auto& [name, host] : world.hosts)
     std::erase_if(host.secrets,
@@ -388,9 +386,8 @@ TEST_CASE("team: the key of the digests is outside the registry, and its loss bl
   const Outcome outcome = run(world, deploy("web", "2"));
   CHECK(outcome.done());
   CHECK_FALSE(outcome.warned("checkout"));
-  CHECK(world.read("superseded/web")
-            .value.text.find(before.text.substr(before.text.find("\"digest\""), 22)) ==
-        std::string::npos);
+  CHECK(!world.read("superseded/web")
+             .value.text.contains(before.text.substr(before.text.find("\"digest\""), 22)));
 }
 
 TEST_CASE("team: keep_releases spares what a rollback or a later deploy needs") {

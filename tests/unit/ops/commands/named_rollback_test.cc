@@ -81,9 +81,9 @@ TEST_CASE_FIXTURE(TwoProcesses, "a failed fix does not stand in the way of a nam
 
 TEST_CASE_FIXTURE(TwoProcesses, "a change records the names of its settings, and no value") {
   change("W: a", "W: confidential");
-  CHECK(world.read("commits/app-web").value.text.find(R"(["env.W"])") != std::string::npos);
+  CHECK(world.read("commits/app-web").value.text.contains(R"(["env.W"])"));
   for (const auto& stored : world.registers)
-    CHECK_MESSAGE(stored.second.value.text.find("confidential") == std::string::npos, stored.first);
+    CHECK_MESSAGE(!stored.second.value.text.contains("confidential"), stored.first);
 }
 
 TEST_CASE_FIXTURE(TwoProcesses, "the change of an older build can be undone, but is no advice") {

@@ -187,7 +187,7 @@ TEST_CASE("engine: nothing is deployed while the registry is older than the host
   mustRun(world, restart("svc"));
   world.registers.at("endpoints/svc") = backup;
   const Outcome outcome = run(world, deploy("svc", "2"));
-  CHECK(outcome.text().find("registry recover") != std::string::npos);
+  CHECK(outcome.text().contains("registry recover"));
   CHECK_FALSE(outcome.done());
   CHECK(world.serving("svc") == Lines{"host1 1", "host2 1"});
 }

@@ -100,8 +100,8 @@ TEST_CASE("outage: the advice to go back further names no version that came late
   }
   const Outcome again = run(world, rollback("svc"));
   REQUIRE(again.error);
-  CHECK(again.error->message.find("rollback svc 1") != std::string::npos);
-  CHECK(again.error->message.find("rollback svc 3") == std::string::npos);
+  CHECK(again.error->message.contains("rollback svc 1"));
+  CHECK(!again.error->message.contains("rollback svc 3"));
 }
 
 TEST_CASE("outage: a rollback gives up after two hosts on which the program has served before") {
@@ -122,7 +122,7 @@ TEST_CASE("outage: instances that only fail their check are deployed batch by ba
   world.host(1).bad_disk = true;
   const Outcome outcome = run(world, deploy("svc", "3"));
   CHECK(outcome.verdict == Verdict::kRolledBack);
-  CHECK(outcome.text().find("svc/1 on host2: 2") == std::string::npos);
+  CHECK(!outcome.text().contains("svc/1 on host2: 2"));
 }
 
 TEST_CASE("outage: an undo keeps an instance that was down, and the advice is to finish") {
@@ -147,7 +147,7 @@ TEST_CASE("outage: another deploy stops at a full disk, unless it may skip that 
   for (const char* version : {"1", "3"}) {
     const Outcome refused = run(world, deploy("svc", version));
     CHECK(refused.was_refused);
-    CHECK(refused.text().find("--skip-unreachable") != std::string::npos);
+    CHECK(refused.text().contains("--skip-unreachable"));
   }
   run(world,
       deploy("svc", "3", [](ops::DeployRequest& request) { request.skip_unreachable = true; }));

@@ -77,7 +77,7 @@ TEST_CASE("etcd client: a busy member is not a full database") {
 TEST_CASE("etcd client: a missing gateway is named") {
   const Gateway off([](const http::Request&) { return http::Response{404}; });
   const auto reply = EtcdClient(optionsFor({off.url()})).call("/v3/kv/txn", {});
-  CHECK(reply.error().message.find("enable-grpc-gateway") != std::string::npos);
+  CHECK(reply.error().message.contains("enable-grpc-gateway"));
 }
 
 TEST_CASE("etcd client: a member that shows its status only to root is still examined") {
@@ -93,13 +93,13 @@ TEST_CASE("etcd client: a member that shows its status only to root is still exa
   CHECK(report.problem == "");
   CHECK_FALSE(report.status);
   has_alarm = true;
-  CHECK(examineEtcd(registers).endpoints.at(0).problem.find("NOSPACE") != std::string::npos);
+  CHECK(examineEtcd(registers).endpoints.at(0).problem.contains("NOSPACE"));
 }
 
 TEST_CASE("etcd client: an installed master logs in with the password of its bundle") {
   const Gateway etcd([](const http::Request& request) {
-    const bool is_wrong = request.target == "/v3/auth/authenticate" &&
-                          request.body.find("\"sesame\"") == std::string::npos;
+    const bool is_wrong =
+        request.target == "/v3/auth/authenticate" && !request.body.contains("\"sesame\"");
     return is_wrong ? refusal(400, 3, "authentication failed") : success();
   });
   const TempDir directory = TempDir::create("bundle").value();

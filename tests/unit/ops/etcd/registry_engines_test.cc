@@ -395,7 +395,7 @@ void checkLostReply(const EtcdServer& server, bool is_delivered) {
   const auto relay = [&](const http::Request& request, const CancelToken&) {
     const http::ClientRequest copy{
         "POST", server.endpoints()[0] + request.target, {}, request.body};
-    const bool is_write = request.body.find("request_put") != std::string::npos;
+    const bool is_write = request.body.contains("request_put");
     if (!is_write) return client.send(copy, Deadline::in(kGenerous)).value_or(http::Response{502});
     if (is_delivered) (void)client.send(copy, Deadline::in(kGenerous));
     for (const uint64_t expected : {1U, 2U, 3U}) (void)other->write("a", expected, {"3"});

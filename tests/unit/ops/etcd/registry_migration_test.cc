@@ -62,7 +62,7 @@ class TwoEngines {
   void migrate(bool to_etcd, Interruption& interruption) {
     http::Client client;
     const auto relay = [&](const http::Request& request, const CancelToken&) {
-      if (!interruption.allows(request.body.find("request_put") != std::string::npos))
+      if (!interruption.allows(request.body.contains("request_put")))
         return http::Response{400, {}, R"({"code":7,"message":"killed"})"};
       const http::ClientRequest copy{
           "POST", etcd.settings.endpoints[0] + request.target, {}, request.body};

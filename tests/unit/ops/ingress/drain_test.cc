@@ -68,7 +68,7 @@ TEST_CASE("drain: one that lasts over five seconds says what it waits for") {
     const std::string said = run(world, example.command).text();
     INFO(said);
     CHECK(said.find("web: waiting") == (line.empty() ? std::string::npos : said.rfind(line)));
-    CHECK(said.find(line) != std::string::npos);
+    CHECK(said.contains(line));
   }
 }
 

@@ -51,7 +51,7 @@ TEST_CASE("pages: a deploy asks the first proxy that works, and succeeds whateve
         std::vector<std::string>{"http://a.test/v1", "http://192.0.2.7/v1", "http://b.test/v1"});
   CHECK(outcome.warned("http://a.test/v1 answers 500"));
   CHECK(outcome.warned("http://192.0.2.7/v1 gave no answer"));
-  CHECK(outcome.text().find("http://b.test/v1 was not checked") != std::string::npos);
+  CHECK(outcome.text().contains("http://b.test/v1 was not checked"));
 }
 
 }  // namespace

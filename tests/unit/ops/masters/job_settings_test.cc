@@ -72,8 +72,8 @@ struct JobTeam {
     INFO(outcome.text());
     REQUIRE(outcome.error);
     CHECK(outcome.error->code == Code::kStalePlan);
-    CHECK(outcome.error->message.find("`" + key + "`") != std::string::npos);
-    CHECK(outcome.error->message.find("'clusterctl deploy web 9' over SSH") != std::string::npos);
+    CHECK(outcome.error->message.contains("`" + key + "`"));
+    CHECK(outcome.error->message.contains("'clusterctl deploy web 9' over SSH"));
     CHECK(outcome.writes == 0);
   }
 
@@ -98,8 +98,7 @@ TEST_CASE("job settings: the commit says what runs, and nobody else undoes it in
     CHECK(team.running() == "1 old");
     team.pass("3");
     CHECK(team.running() == "3 new");
-    CHECK(run(team.world, deploy("web", "4")).error.value().message.find("by token:ci@") !=
-          std::string::npos);
+    CHECK(run(team.world, deploy("web", "4")).error.value().message.contains("by token:ci@"));
     REQUIRE(team.inMaster(deploy("web", "4")).done());
     CHECK(team.running() == "4 new");
     team.repository = team.world;
@@ -141,7 +140,7 @@ TEST_CASE("job settings: those of a failed job never reach the old code") {
     INFO(outcome.text());
     REQUIRE(outcome.error);
     CHECK(outcome.error->code == Code::kStalePlan);
-    CHECK(outcome.error->message.find("the edits of " + name + " belong") != std::string::npos);
+    CHECK(outcome.error->message.contains("the edits of " + name + " belong"));
     CHECK(team.running() == "1 old");
   };
   for (const bool is_installed : {true, false}) {
@@ -196,7 +195,7 @@ TEST_CASE("job settings: a job's template blocks only the deploys of its own app
     CHECK_FALSE(other.warned("templates/app"));
     const Outcome own = run(team.world, deploy("web", "3"));
     REQUIRE(own.error);
-    CHECK(own.error->message.find("templates/app by token:ci@") != std::string::npos);
+    CHECK(own.error->message.contains("templates/app by token:ci@"));
   }
 }
 

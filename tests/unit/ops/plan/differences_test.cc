@@ -30,7 +30,7 @@ Snapshot snapshotWith(const std::string& endpoints, const std::string& processes
                                                         : EndpointState::kDraining});
     if (processes[i] == 'x' || processes[i] == 'b')
       snapshot.lost[host].is_certain = processes[i] == 'b';
-    if (std::string_view("rfa").find(processes[i]) == std::string_view::npos) continue;
+    if (!std::string_view("rfa").contains(processes[i])) continue;
     protocol::InstanceStatus status;
     status.service = "web";
     status.index = index;

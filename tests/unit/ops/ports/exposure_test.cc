@@ -22,7 +22,7 @@ TEST_CASE("exposure: a listener counts for the addresses that it covers") {
   };
   CHECK(exposed("0.0.0.0", "203.0.113.7").size() == 1);
   CHECK(exposed("203.0.113.7", "203.0.113.7").size() == 1);
-  CHECK(exposed("::", "2001:db8::1").at(0).find("[2001:db8::1]:5432") != std::string::npos);
+  CHECK(exposed("::", "2001:db8::1").at(0).contains("[2001:db8::1]:5432"));
   CHECK(exposed("0.0.0.0", "2001:db8::1").empty());
   CHECK(exposed("10.0.0.1", "203.0.113.7").empty());
   CHECK(exposed("0.0.0.0", "203.0.113.7", 22).empty());

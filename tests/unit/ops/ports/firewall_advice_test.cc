@@ -7,7 +7,7 @@ namespace {
 
 void advises(const char* listing, int port, const char* text) {
   const std::string advice = adviseOnFirewall(listing, port);
-  CHECK_MESSAGE(advice.find(text) != std::string::npos, port, ": ", advice);
+  CHECK_MESSAGE(advice.contains(text), port, ": ", advice);
 }
 
 TEST_CASE("firewall advice: ufw is the cause only if no rule allows the port") {

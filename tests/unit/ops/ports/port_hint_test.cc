@@ -53,7 +53,7 @@ TEST_CASE("port hints: they follow from the sockets, and have the line to write"
         hintsAtPorts(inventory.services.at(ServiceName("web")), endpoint, row.listeners)["http"];
     INFO(row.keys, ": ", hint);
     CHECK(hint.empty() == row.hint.empty());
-    CHECK(hint.find(row.hint) != std::string::npos);
+    CHECK(hint.contains(row.hint));
   }
 }
 

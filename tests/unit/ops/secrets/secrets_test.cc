@@ -68,8 +68,8 @@ TEST_CASE("secrets: files and commands are relative to the inventory, and lose a
     const auto value = read(source);
     REQUIRE_FALSE(value);
     CHECK(value.error().code == Code::kBadInput);
-    CHECK(value.error().message.find("secret key from " + source.text()) != std::string::npos);
-    CHECK(value.error().message.find("hunter2") == std::string::npos);
+    CHECK(value.error().message.contains("secret key from " + source.text()));
+    CHECK(!value.error().message.contains("hunter2"));
   }
 }
 
@@ -81,14 +81,14 @@ TEST_CASE("secrets: a changed value is a difference that shows neither value") {
   CHECK(differenceOf(before, before).empty());
   CHECK(differenceOf(before, after).reasons.at(0) == "secret token changed");
   CHECK_FALSE(differenceOf(before, after).config_only);
-  CHECK(diffOf(before, after).find("-value") == std::string::npos);
-  CHECK(protocol::encodeReply(withoutSecrets(after)).find("-value") == std::string::npos);
+  CHECK(!diffOf(before, after).contains("-value"));
+  CHECK(!protocol::encodeReply(withoutSecrets(after)).contains("-value"));
 }
 
 TEST_CASE("secrets: a generation does not hold one that only a deploy hook uses") {
   const auto spec =
       renderWithToken("hooks: {pre_deploy: [bin/m, '{{secret.token}}']}\n", "first-value");
-  CHECK(protocol::encodeReply(spec).find("first-value") == std::string::npos);
+  CHECK(!protocol::encodeReply(spec).contains("first-value"));
 }
 
 TEST_CASE("secrets: a failover service's are kept on every host that may take it over") {

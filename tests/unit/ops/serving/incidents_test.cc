@@ -15,7 +15,7 @@ void checkRefused(World& world, const Command& command, const std::string& advic
   const Outcome outcome = run(world, command);
   INFO(command.text, "\n", outcome.text());
   CHECK(outcome.was_refused);
-  CHECK(outcome.text().find(advice) != std::string::npos);
+  CHECK(outcome.text().contains(advice));
   CHECK(world.read("desired/svc").value.text == before);
 }
 
@@ -172,7 +172,7 @@ TEST_CASE("incidents: a rollback that meets a rollout names the option") {
   CHECK(rollout.done());
   REQUIRE(waiting.error);
   CHECK(waiting.error->code == Code::kLocked);
-  CHECK(waiting.error->message.find("'clusterctl rollback svc --interrupt'") != std::string::npos);
+  CHECK(waiting.error->message.contains("'clusterctl rollback svc --interrupt'"));
 }
 
 }  // namespace

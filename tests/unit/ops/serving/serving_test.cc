@@ -46,9 +46,7 @@ struct Replicated {
     return last.error->code == Code::kRefused ? 77 : last.error->code == Code::kUnreachable ? 4 : 5;
   }
 
-  bool said(const std::string& text) const {
-    return (last.text() + last.failures).find(text) != std::string::npos;
-  }
+  bool said(const std::string& text) const { return (last.text() + last.failures).contains(text); }
   int pid(int host) { return world.host(host).currentGeneration({"svc", host - 1})->pid; }
 
   World world{5};

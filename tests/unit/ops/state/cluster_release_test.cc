@@ -29,7 +29,7 @@ TEST_CASE("cluster release: only an upgrade changes an older cluster") {
   REQUIRE(updateDesired(registers, ServiceName("web"), [](Desired& one) { one.version = "0"; }));
   const Error refusal = changeThroughGate(registers).error();
   CHECK(refusal.code == Code::kRefused);
-  CHECK(refusal.message.find("clusterctl bootstrap") != std::string::npos);
+  CHECK(refusal.message.contains("clusterctl bootstrap"));
   REQUIRE(changeThroughGate(registers, /*is_upgrade=*/true));
   CHECK(needsUpgrade(registers).value());
   REQUIRE(raiseClusterRelease(registers, WallTime()));
