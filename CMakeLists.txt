@@ -1,5 +1,5 @@
 cmake_minimum_required(VERSION 4.4)
-project(clusterctl VERSION 0.12.0 LANGUAGES C CXX ASM)
+project(clusterctl VERSION 0.13.0 LANGUAGES C CXX ASM)
 
 set(CMAKE_C_STANDARD 23)
 set(CMAKE_C_STANDARD_REQUIRED ON)
