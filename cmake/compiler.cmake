@@ -19,4 +19,9 @@ if(CMAKE_CXX_COMPILER_ID STREQUAL "Clang")
   cmake_path(GET LIBGCC PARENT_PATH GCC_DIRECTORY)
   add_compile_options(--gcc-install-dir=${GCC_DIRECTORY})
   add_link_options(--gcc-install-dir=${GCC_DIRECTORY})
+  # The loader may not know that GCC's libstdc++ either. Programs that have it built in set SKIP_BUILD_RPATH.
+  execute_process(COMMAND g++ -print-file-name=libstdc++.so OUTPUT_VARIABLE LIBSTDCXX OUTPUT_STRIP_TRAILING_WHITESPACE
+                  COMMAND_ERROR_IS_FATAL ANY)
+  file(REAL_PATH ${LIBSTDCXX} LIBSTDCXX)
+  cmake_path(GET LIBSTDCXX PARENT_PATH CMAKE_BUILD_RPATH)
 endif()

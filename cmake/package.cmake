@@ -19,7 +19,8 @@ add_executable(clusterctl_package EXCLUDE_FROM_ALL src/cli/main.cc ${PACKAGE_DIR
 target_link_libraries(clusterctl_package PRIVATE layer_cli shim_embedded $<TARGET_NAME_IF_EXISTS:glibc_compat>)
 target_link_options(clusterctl_package PRIVATE -pie -static-libstdc++ -static-libgcc
                     LINKER:--require-defined=clusterctl_other_shim_begin)
-set_target_properties(clusterctl_package PROPERTIES OUTPUT_NAME clusterctl RUNTIME_OUTPUT_DIRECTORY ${PACKAGE_DIR})
+set_target_properties(clusterctl_package PROPERTIES OUTPUT_NAME clusterctl RUNTIME_OUTPUT_DIRECTORY ${PACKAGE_DIR}
+                      SKIP_BUILD_RPATH ON)
 
 set(CMAKE_INSTALL_DEFAULT_COMPONENT_NAME clusterctl)
 install(TARGETS clusterctl RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR})
