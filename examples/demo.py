@@ -62,11 +62,11 @@ class Demo:
             for version in ("1.0.0", "1.1.0"):
                 self.clusterctl("release", "add", service, version, self.example(f"{service}-{version}"))
 
-    def start_load(self):
+    def start_load(self, rate=RATE):
         urls = [f"http://{e['address']}:{e['ports']['main']}" for e in self.json("resolve", "web-server")["endpoints"]]
         command = [os.path.join(self.example("sudoku-load"), "bin", "sudoku-load"), "--target", ",".join(urls),
-                   "--rate", str(RATE), "--until-signal", "-o", "json"]
-        print(f"{RATE} puzzles a second to {', '.join(urls)}", flush=True)
+                   "--rate", str(rate), "--until-signal", "-o", "json"]
+        print(f"{rate} puzzles a second to {', '.join(urls)}", flush=True)
         return subprocess.Popen(command, stdout=subprocess.PIPE, text=True)
 
     def crash(self, bed):
