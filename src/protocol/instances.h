@@ -105,6 +105,7 @@ struct StartReply {
   std::vector<std::string> not_limited;  // limits that this host cannot apply, and why
   std::optional<ExitReport> exit;
   bool cut_save = false;  // of a restart; see StopReply
+  std::string warning{};  // about its readiness
 };
 
 struct StopRequest {
@@ -125,7 +126,7 @@ struct StopReply {
   int stopped = 0;         // processes ended by this order
   bool killed = false;     // the grace ran out for the main process of one of them
   bool ended_run = false;  // one of them was the run of a job
-  bool cut_save = false;   // one of them was killed at the end of GenerationSpec::saving_grace
+  bool cut_save = false;   // one of them was killed, and may not have saved its data
   bool run_goes_on = false;
 };
 

@@ -249,7 +249,7 @@ CCTL_FIELDS(StartReply) {
   v("state", m.state), v("generation", m.generation), v("pid", m.pid), v("took", m.took);
   v.maybe("problem", m.problem), v.maybe("health_answer", m.health_answer);
   v.maybe("port_taken", m.port_taken), v.maybe("not_limited", m.not_limited);
-  v.maybe("exit", m.exit), v.maybe("cut_save", m.cut_save);
+  v.maybe("exit", m.exit), v.maybe("cut_save", m.cut_save), v.maybe("warning", m.warning);
 }
 CCTL_FIELDS(StopRequest) {
   v("instance", m.instance), v.maybe("generation", m.generation), v("hold", m.hold);

@@ -21,6 +21,7 @@ struct DefaultValues {
   bool repeats_readiness;
   Liveness partly_written_liveness;  // also that of a watchdog
   Millis saving_grace;
+  bool lets_any_files_be_saved;  // also without `stateful`
   bool has_private_logs;
   bool follows_endpoints;
   bool guards_ports;
@@ -33,6 +34,7 @@ DefaultValues valuesOf(Defaults defaults) {
             .repeats_readiness = false,
             .partly_written_liveness = {{}, Millis(1'000), Millis(500), 3},
             .saving_grace = Millis(0),
+            .lets_any_files_be_saved = false,
             .has_private_logs = false,
             .follows_endpoints = false,
             .guards_ports = false};
@@ -41,6 +43,7 @@ DefaultValues valuesOf(Defaults defaults) {
           .repeats_readiness = true,
           .partly_written_liveness = {},
           .saving_grace = std::chrono::minutes(5),
+          .lets_any_files_be_saved = defaults >= Defaults::kCurrent,
           .has_private_logs = true,
           .follows_endpoints = true,
           .guards_ports = true};
@@ -106,7 +109,10 @@ void applyDefaults(Manifest& manifest) {
   completeLiveness(values, manifest);
   manifest.restart.retries_slowly =
       manifest.restart.policy != RestartPolicy::kNever && !setsKey(manifest, "restart.limit");
-  if (manifest.stateful && !setsKey(manifest, "stop.grace"))
+  const bool may_save =
+      manifest.stateful || (values.lets_any_files_be_saved && manifest.leavesStateOpen() &&
+                            !isBuiltIn(manifest.service));
+  if (may_save && !setsKey(manifest, "stop.grace"))
     manifest.stop.saving_grace = values.saving_grace;
 }
 

@@ -140,7 +140,7 @@ struct Stop {
   int signal = 15;
   Millis grace{10'000};
   bool main_only = false;  // `target: main`: the signal goes to the main process, not its group
-  Millis saving_grace{0};  // replaces `grace` if a process catches or blocks the signal
+  Millis saving_grace{0};  // the longest wait for a process that saves, in place of `grace`
 };
 
 enum class UpgradeOrder { kStartFirst, kStopFirst };
@@ -277,7 +277,7 @@ struct SelectedVars {
 };
 
 // The values that omitted keys have; see defaults.h. Specs store the number.
-enum class Defaults { kUpTo0_11 = 1, kCurrent = 2 };
+enum class Defaults { kUpTo0_11 = 1, kOf0_12 = 2, kCurrent = 3 };
 
 struct Manifest {
   ServiceName service;
@@ -334,6 +334,8 @@ struct Manifest {
   Location where;  // of the file
   Node source;     // the file with its overrides merged: what the spec digest is made of
 
+  // The manifest does not say whether its files matter, so the files in its data directory decide.
+  bool leavesStateOpen() const { return source.find("stateful") == nullptr && !failover; }
   bool isReplicaSet() const { return !primary_probe.empty(); }
   bool isJob() const { return schedule.has_value(); }
   bool isGuest() const { return !data_of.empty(); }

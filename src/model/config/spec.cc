@@ -1,5 +1,7 @@
 #include "model/config/spec.h"
 
+#include <algorithm>
+#include <array>
 #include <nlohmann/json.hpp>
 
 #include "base/digest.h"
@@ -100,16 +102,20 @@ std::string canonicalSpec(const Inventory& inventory, const Manifest& manifest,
 
 bool isSpecOf(const Inventory& inventory, const Manifest& manifest, const Version& version,
               const std::string& digest) {
-  return sha256Hex(specText(inventory, manifest, version, Defaults::kCurrent)) == digest ||
-         sha256Hex(specText(inventory, manifest, version, Defaults::kUpTo0_11)) == digest;
+  return std::ranges::any_of(
+      std::array{Defaults::kCurrent, Defaults::kOf0_12, Defaults::kUpTo0_11}, [&](Defaults one) {
+        return sha256Hex(specText(inventory, manifest, version, one)) == digest;
+      });
 }
 
 std::optional<Spec> specWithOldDefaults(const Inventory& inventory, const Manifest& manifest,
                                         const Version& version, const std::string& digest) {
-  const std::string text = specText(inventory, manifest, version, Defaults::kUpTo0_11);
-  if (sha256Hex(text) != digest) return std::nullopt;
-  Result<Spec> spec = parseSpec(text);
-  return spec ? std::optional(std::move(*spec)) : std::nullopt;
+  for (const Defaults defaults : {Defaults::kOf0_12, Defaults::kUpTo0_11}) {
+    const std::string text = specText(inventory, manifest, version, defaults);
+    if (sha256Hex(text) != digest) continue;
+    if (Result<Spec> spec = parseSpec(text)) return std::move(*spec);
+  }
+  return std::nullopt;
 }
 
 bool hasSameKeys(Spec a, const Spec& b) {
@@ -139,7 +145,7 @@ Result<Spec> parseSpec(std::string_view text) {
   if (!manifest.is_object() || !version.is_string() || !templates.is_object())
     return fail(Code::kCorrupt, "spec: manifest, templates or version is missing");
   const Json defaults = json.value("defaults", Json(Defaults::kUpTo0_11));
-  if (defaults != Defaults::kUpTo0_11 && defaults != Defaults::kCurrent)
+  if (!defaults.is_number_integer() || defaults < Defaults::kUpTo0_11 || defaults > Defaults::kCurrent)
     return fail(Code::kCorrupt, "spec: unknown defaults; a newer clusterctl may have written it");
   Spec spec;
   CCTL_TRY(spec.version, parseVersion(version.get<std::string>()));

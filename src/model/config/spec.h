@@ -31,7 +31,7 @@ struct Spec {
 // defaults.
 bool isSpecOf(const Inventory& inventory, const Manifest& manifest, const Version& version,
               const std::string& digest);
-// The spec that `digest` names, if it is this manifest's with the defaults of 0.11.0.
+// The spec that `digest` names, if it is this manifest's with the defaults of an earlier release.
 std::optional<Spec> specWithOldDefaults(const Inventory& inventory, const Manifest& manifest,
                                         const Version& version, const std::string& digest);
 // Whether the two differ at most in their defaults.

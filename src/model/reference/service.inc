@@ -2006,7 +2006,7 @@ R"json({
      ]
     },
     "grace": {
-     "description": "The time until the shim sends KILL to the whole process group, at most 1d. Default: `10s`; `5m` with `stateful`, if a process catches or blocks the signal.",
+     "description": "The time until the shim sends KILL to the whole process group, at most 1d. Default: `10s`, or up to `5m` for a process that saves its data.",
      "type": "string",
      "pattern": "^[0-9]+(ms|s|m|h|d)$"
     }

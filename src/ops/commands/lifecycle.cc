@@ -1,6 +1,7 @@
 #include "ops/commands/lifecycle.h"
 
 #include <algorithm>
+#include <csignal>
 
 #include "model/config/master_service.h"
 #include "model/core/node_set.h"
@@ -8,6 +9,7 @@
 #include "ops/artifacts/release_source.h"
 #include "ops/change/finish.h"
 #include "ops/core/contacts.h"
+#include "ops/effects/effects.h"
 #include "ops/effects/host_settings.h"
 #include "ops/effects/stopped_links.h"
 #include "ops/engine/execute_intent.h"
@@ -268,6 +270,28 @@ Result<void> actOnAll(Operation& operation, const LifecycleRequest& request, Cha
   return {};
 }
 
+// `signal KILL` ends the stops that are in progress first, because the command that waits for them
+// has the lock. Returns the other instances.
+std::vector<Target> endStops(Operation& operation, const Intents& intents,
+                             LifecycleOutcome& outcome) {
+  Placement all;
+  for (const Intent& intent : intents) all.append_range(intent.reachable());
+  const auto ended = forEachOf<bool>(operation.fleet, all, [&](const Placed& one) -> Result<bool> {
+    return endStop(operation, one);
+  });
+  std::vector<Target> others;
+  for (size_t i = 0; i < all.size(); ++i) {
+    const auto& [id, host] = all[i];
+    if (ended[i].value_or(false)) {
+      operation.events.step(id.text(), fmt::format("killed on {}, which ends its stop", host));
+      outcome.done.push_back(id);
+    } else {
+      others.push_back({id.service, id.index});
+    }
+  }
+  return others;
+}
+
 }  // namespace
 
 Result<LifecycleOutcome> lifecycle(Operation& operation, const LifecycleRequest& request) {
@@ -275,6 +299,20 @@ Result<LifecycleOutcome> lifecycle(Operation& operation, const LifecycleRequest&
   operation.fleet.begin(operation.inventory().registry_hosts, Need::kStarted);
   LifecycleOutcome outcome;
   CCTL_TRY(const Intents intents, findIntents(operation, request, outcome));
+  if (request.action == Action::kSignal && request.signal == SIGKILL && !request.dry_run) {
+    LifecycleRequest rest = request;
+    rest.targets = endStops(operation, intents, outcome);
+    if (!outcome.done.empty()) {
+      if (!rest.targets.empty()) {
+        CCTL_TRY(LifecycleOutcome others, lifecycle(operation, rest));
+        others.done.append_range(outcome.done);
+        others.selected = std::move(outcome.selected);
+        outcome = std::move(others);
+      }
+      outcome.took = timer.elapsed();
+      return outcome;
+    }
+  }
   ChangeRequest wanted{std::string(actionName(request.action)), {}, request.lock_wait, ""};
   for (const Intent& intent : intents) wanted.services.insert(intent.service());
   if (request.dry_run) CCTL_CHECK(checkUnlocked(operation, wanted.services, request.lock_wait));

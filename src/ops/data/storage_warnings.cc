@@ -32,8 +32,8 @@ bool keepsFiles(const Manifest& manifest) {
 }
 
 bool mayHideState(const Manifest& manifest) {
-  return manifest.source.find("stateful") == nullptr && !manifest.failover && !manifest.isGuest() &&
-         !manifest.container && !isBuiltIn(manifest.service);
+  return manifest.leavesStateOpen() && !manifest.isGuest() && !manifest.container &&
+         !isBuiltIn(manifest.service);
 }
 
 std::string inheritedStorageWarning(const Inventory& inventory, const Manifest& manifest) {

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "ops/core/probe.h"
+#include "protocol/end_stop.h"
 #include "protocol/pre_stop.h"
 #include "protocol/shim_settings.h"
 
@@ -29,7 +30,8 @@ Effects::Guard reportSlowStop(const Operation& operation, const Placed& where) {
   return [&operation, where, is_reported = false]() mutable -> Result<void> {
     if (!std::exchange(is_reported, true))
       operation.events.phase(
-          fmt::format("waiting for {} on {} to exit; `stop.grace` sets when it is killed",
+          fmt::format("waiting for {0} on {1} to exit; `stop.grace` sets when it is killed, and "
+                      "'clusterctl signal KILL {0}' does that now",
                       where.instance, where.host));
     return {};
   };
@@ -124,6 +126,13 @@ Result<protocol::StopReply> Effects::remove(const Placed& where, bool data_moved
   // reply.
   if (!reply && reply.error().code == Code::kNotFound) return protocol::StopReply{};
   return reply;
+}
+
+bool endStop(Operation& operation, const Placed& where) {
+  const protocol::EndStopRequest request{operation.ref(where.instance), operation.caller(0)};
+  const auto reply =
+      askHost<protocol::EndStopReply>(operation.fleet, where.host, request, operation.cancel);
+  return reply && reply->was_stopping;
 }
 
 // This request is never repeated, because the first signal may have arrived.

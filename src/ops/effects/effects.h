@@ -102,4 +102,7 @@ class Effects {
   uint64_t token_ = 0;
 };
 
+// Kills the instance if a stop is waiting for it, and says whether it did. It needs no lock.
+bool endStop(Operation& operation, const Placed& where);
+
 }  // namespace cctl::ops

@@ -95,6 +95,8 @@ Attempt startOnFreePorts(const Execution& run, const Placed& where,
                 });
   }
   if (reply) attempt.not_limited = reply->not_limited;
+  if (reply && !reply->warning.empty())
+    run.operation.events.warning(where.instance.text(), reply->warning);
   if (!reply || reply->state != protocol::InstanceState::kReady) {
     attempt.failure =
         reply ? failureOf(where, *reply) : failureOf(where.instance, where.host, reply.error());

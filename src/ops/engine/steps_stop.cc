@@ -50,8 +50,8 @@ void warnOfKill(const Execution& run, const OldGeneration& old) {
 void noteCutSave(const Execution& run, const Placed& where) {
   run.operation.noteUncleanStop(
       where,
-      "it was killed 5 minutes after its stop signal, so it may not have saved its data; make it "
-      "exit on `stop.signal`, or set `stop.grace`");
+      "it did not exit after its stop signal, and was killed, so it may not have saved its data; "
+      "make it exit on `stop.signal`, or set `stop.grace`");
 }
 
 // A lost host fails the steps that follow.

@@ -1,9 +1,9 @@
 #include "shim/container/processes.h"
 
 #include <charconv>
-#include <map>
 
 #include "base/file.h"
+#include "shim/os/descendants.h"
 #include "shim/os/proc.h"
 
 namespace cctl::shim {
@@ -12,8 +12,9 @@ namespace {
 // The children come first. A kernel that does not list them gives further descendants too.
 std::vector<int> nearestDescendants(int pid) {
   if (pid == 0) return {};
-  auto children = childrenOf(pid);
-  return children ? std::move(*children) : descendantsOf(pid);
+  if (auto children = childrenOf(pid)) return std::move(*children);
+  const std::vector<int> all = withDescendants({pid});
+  return {all.begin() + 1, all.end()};
 }
 
 // The line "NSpid:" ends with its number in its own namespace.
@@ -56,17 +57,6 @@ int containerProgramOf(int holder) {
 
 std::string runnerPath(int holder, const char* path) {
   return fmt::format("/proc/{}/root{}", runnerOf(holder), path);
-}
-
-std::vector<int> descendantsOf(int holder) {
-  std::multimap<int, int> by_parent;
-  for (const int pid : allPids())
-    if (const auto stat = readProcStat(pid)) by_parent.emplace(stat->parent, pid);
-  std::vector<int> found{holder};
-  for (size_t i = 0; i < found.size(); ++i)
-    while (const auto child = by_parent.extract(found[i])) found.push_back(child.mapped());
-  found.erase(found.begin());
-  return found;
 }
 
 }  // namespace cctl::shim

@@ -2,7 +2,6 @@
 #pragma once
 
 #include <string>
-#include <vector>
 
 namespace cctl::shim {
 
@@ -17,7 +16,5 @@ int containerProgramOf(int holder);
 
 // Where the host sees a path of the runner's mount namespace.
 std::string runnerPath(int holder, const char* path);
-
-std::vector<int> descendantsOf(int holder);
 
 }  // namespace cctl::shim

@@ -51,12 +51,12 @@ KeptRequest onStart(const Parts& parts, const StartRequest& request, const Respo
 }
 
 // Only its own processes count, because the helpers of a container listen in the same network.
-ListenersReply listenersOfProgram(int pid) {
+ListenersReply listenersOfProgram(const RunningInstance& program) {
   constexpr size_t kMostListeners = 256;
-  std::vector<TcpSocket> sockets = tcpSockets(fmt::format("/proc/{}/net", pid));
+  std::vector<TcpSocket> sockets = tcpSockets(fmt::format("/proc/{}/net", program.program_pid));
   std::erase_if(sockets, [](const TcpSocket& one) { return one.state != TcpState::kListen; });
-  std::set<uint64_t> own = socketsHeldBy(pid, sockets);
-  for (const int member : descendantsOf(pid)) own.merge(socketsHeldBy(member, sockets));
+  std::set<uint64_t> own;
+  for (const int member : program.processes()) own.merge(socketsHeldBy(member, sockets));
   ListenersReply reply;
   for (const TcpSocket& one : sockets)
     if (own.contains(one.inode) && reply.listeners.size() < kMostListeners)
@@ -70,7 +70,7 @@ KeptRequest onListeners(const Parts& parts, const ListenersRequest& request,
   for (const Supervisor::Running& one : parts.supervisor.running())
     if (one.ref == InstanceRef{request.service, request.index} && one.ports == request.ports &&
         one.program_pid > 0)
-      reply = listenersOfProgram(one.program_pid);
+      reply = listenersOfProgram(one);
   responder.reply(encodeReply(reply));
   return nullptr;
 }
@@ -121,6 +121,12 @@ KeptRequest onRestart(const Parts& parts, const RestartRequest& request,
 KeptRequest onSignal(const Parts& parts, const SignalRequest& request, const Responder& responder) {
   parts.supervisor.signal(request, answer<Empty>(responder));
   return std::make_shared<Heartbeat>(parts.host.loop, responder);
+}
+
+KeptRequest onEndStop(const Parts& parts, const protocol::EndStopRequest& request,
+                      const Responder& responder) {
+  responder.reply(encodeReply(parts.supervisor.endStop(request)));
+  return nullptr;
 }
 
 KeptRequest onPreStop(const Parts& parts, const protocol::PreStopRequest& request,
@@ -213,6 +219,7 @@ void addInstanceRequests(Router& router, const Parts& parts, Restores& restores)
   router.add(parts, onStop);
   addAfterRestore(router, parts, restores, onRestart);
   router.add(parts, onSignal);
+  router.add(parts, onEndStop);
   router.add(parts, onPreStop);
   router.add(parts, onRecheck);
   router.add(parts, onReconfigure);

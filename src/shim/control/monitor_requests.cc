@@ -80,7 +80,7 @@ KeptRequest onEndpointProbe(const Parts& parts, const protocol::EndpointProbeReq
 std::vector<UsageSampler::MainProcess> mainProcessesOf(const Supervisor& supervisor) {
   std::vector<UsageSampler::MainProcess> processes;
   for (const Supervisor::Running& running : supervisor.running())
-    processes.push_back({running.ref, running.program_pid});
+    processes.push_back({running.ref, running.program_pid, running.processes});
   return processes;
 }
 

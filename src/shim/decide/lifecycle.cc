@@ -81,6 +81,12 @@ class LifecycleStep {
     emit(act::AnswerStops{});
   }
 
+  void handle(const on::Kill&) {
+    if (!is(Phase::kStopping, Phase::kDumping)) return;
+    attempt_.awaits_stacks = false;
+    killUnsaved(spec_.stateful, "killed on request, before it had exited");
+  }
+
   void handle(const on::Deadline&) {
     if (!std::exchange(state_.deadline, std::nullopt)) return;
     if (is(Phase::kPreStart))
@@ -90,6 +96,7 @@ class LifecycleStep {
     if (is(Phase::kReady))
       return timeOut("timed out after " + formatDuration(*spec_.schedule->timeout));
     if (is(Phase::kStopping) && std::exchange(attempt_.awaits_stacks, false)) return signalStop();
+    if (is(Phase::kStopping) && keepsSaving()) return;
     if (is(Phase::kStopping, Phase::kDumping) && postponeKill()) return;
     if (is(Phase::kStopping)) return onGraceOver();
     if (is(Phase::kDumping)) return onDumpOver();
@@ -186,9 +193,12 @@ class LifecycleStep {
     if (!is(Phase::kStarting) || !process_) return;
     attempt_.ready_at = in_.now;
     attempt_.probe_answer = healthy.answer;
+    attempt_.warning = healthy.warning;
     record_.was_ready = process_->ready = true;
     watchProcess(uptime());
-    journal(EventKind::kReady, "ready after " + humanDuration(uptime()));
+    journal(EventKind::kReady,
+            fmt::format("ready after {}{}{}", humanDuration(uptime()),
+                        healthy.warning.empty() ? "" : "; it ", healthy.warning));
     emit(act::Promote{});
     answerStarts();
   }
@@ -260,7 +270,9 @@ class LifecycleStep {
   }
 
   void handle(const on::ExtendTimeout& extend) {
-    if (is(Phase::kStarting, Phase::kStopping) && state_.deadline)
+    if (is(Phase::kStopping) && attempt_.saving)
+      attempt_.saving->extend(in_.now + extend.by);
+    else if (is(Phase::kStarting, Phase::kStopping) && state_.deadline)
       state_.deadline = std::max<SteadyTime>(*state_.deadline, in_.now + extend.by);
   }
 
@@ -323,23 +335,40 @@ class LifecycleStep {
     attempt_.skipped_grace =
         attempt_.is_hung && !in_.signals.handles_stop_signal && !isStopRequested();
     if (attempt_.skipped_grace) return abortMain();
-    attempt_.is_saving = in_.signals.may_save && spec_.saving_grace > spec_.stop_grace &&
-                         !process_->pre_start &&
-                         attempt_.stop_cause != protocol::StopCause::kLiveness;
-    enter(Phase::kStopping, grace());
+    if (in_.signals.may_save && spec_.saving_grace > spec_.stop_grace && !process_->pre_start &&
+        attempt_.stop_cause != protocol::StopCause::kLiveness)
+      attempt_.saving.emplace(spec_, in_.now);
+    enter(Phase::kStopping, attempt_.saving ? SavingWait::kPoll : spec_.stop_grace);
     emit(act::Signal{.number = spec_.stop_signal, .main_only = stopsMainFirst()});
     emit(act::Signal{SIGCONT});  // a suspended process would not see the signal
+  }
+
+  bool keepsSaving() {
+    if (!attempt_.saving) return false;
+    attempt_.saving->observe(in_.signals, in_.now);
+    const SteadyTime end = attempt_.saving->end();
+    if (in_.now >= end) return false;
+    state_.deadline = std::min<SteadyTime>(end, in_.now + SavingWait::kPoll);
+    return true;
   }
 
   void onGraceOver() {
     if (attempt_.is_hung && !attempt_.main_ended && !isStopRequested()) return abortMain();
     attempt_.main_killed = !attempt_.main_ended;
-    attempt_.cut_save = attempt_.is_saving;
-    if (state_.start_request) state_.start_request->cut_save = attempt_.cut_save;
     const char* what = attempt_.main_killed
                            ? "still running"
                            : "it has exited, but its child processes were still running";
-    journal(EventKind::kStop, fmt::format("{} after {}: killed", what, formatDuration(grace())));
+    const std::optional<SavingWait>& saving = attempt_.saving;
+    killUnsaved(saving && saving->killLosesData(in_.now),
+                fmt::format("{} {}: killed", what,
+                            saving ? saving->describeEnd(in_.now)
+                                   : "after " + formatDuration(spec_.stop_grace)));
+  }
+
+  void killUnsaved(bool loses_data, const std::string& text) {
+    attempt_.cut_save = loses_data;
+    if (state_.start_request) state_.start_request->cut_save = loses_data;
+    journal(EventKind::kStop, text);
     killAll();
   }
 
@@ -726,7 +755,6 @@ class LifecycleStep {
     return state_.stop_reason == StopReason::kRequest || state_.stop_reason == StopReason::kRestart;
   }
   bool stopsMainFirst() const { return spec_.stop_main_only && !process_->pre_start; }
-  Millis grace() const { return attempt_.is_saving ? spec_.saving_grace : spec_.stop_grace; }
   Millis hookTimeout() const {
     return spec_.pre_start ? spec_.pre_start->timeout : spec_.start_timeout;
   }

@@ -8,6 +8,7 @@
 #include "protocol/generation_spec.h"
 #include "shim/decide/backoff.h"
 #include "shim/decide/lifecycle_events.h"
+#include "shim/decide/saving_wait.h"
 
 namespace cctl::shim {
 
@@ -38,6 +39,7 @@ enum class StopReason {
 struct StartAttempt {
   std::string problem;
   std::string probe_answer;
+  std::string warning;  // about its readiness
   std::string stopped_for;
   protocol::StopCause stop_cause = protocol::StopCause::kOther;
   std::vector<std::string> taken_ports;
@@ -49,8 +51,8 @@ struct StartAttempt {
   bool skipped_grace = false;  // it got SIGABRT first, so its children still lack the stop signal
   std::optional<SteadyTime> dump_limit;  // until when the shim postpones its kills
   std::optional<SteadyTime> stop_limit;  // the end of a requested stop that found it dumping
-  bool is_saving = false;                // its stop has the longer grace period
-  bool cut_save = false;                 // and that ran out
+  std::optional<SavingWait> saving;      // takes the place of the grace period
+  bool cut_save = false;                 // it was killed, and may have lost data
   bool main_ended = false;
   bool main_killed = false;  // the grace period ran out
   bool exited = false;       // Lifecycle::last_exit belongs to this attempt

@@ -26,7 +26,9 @@ struct SignalState {
   bool handles_stop_signal = true;  // the main process
   bool main_dumps_core = false;
   bool any_dumps_core = false;
-  bool may_save = false;       // a process that gets the stop signal catches or blocks it
+  bool may_save = false;    // a process that gets the stop signal catches or blocks it
+  bool has_worked = false;  // since the last time that this was asked; see os/work_meter.h
+  bool has_lasting_files = false;
   bool prints_stacks = false;  // a JVM would answer SIGQUIT; needed only for Unhealthy
 };
 
@@ -43,6 +45,8 @@ struct Stop {
   std::string reason{};          // for the exit report
   bool after_run = false;        // a job's run goes on to its end
 };
+// Ends the wait of a stop that is in progress.
+struct Kill {};
 struct RunJob {
   WallTime at;
 };
@@ -88,6 +92,7 @@ struct Exited {
 // From health checks and sd_notify(3).
 struct Healthy {
   std::string answer{};
+  std::string warning{};
 };
 struct Unhealthy {
   std::string answer;
@@ -138,11 +143,11 @@ struct DependenciesSettled {};
 }  // namespace on
 
 using LifecycleEvent =
-    std::variant<on::Start, on::Restart, on::Stop, on::RunJob, on::EndRun, on::Deadline, on::Note,
-                 on::Prepared, on::StartFailed, on::ReleaseAltered, on::Spawned, on::MainChanged,
-                 on::MainEnded, on::Exited, on::Healthy, on::Unhealthy, on::NotReady,
-                 on::MemoryExceeded, on::StatusText, on::ExtendTimeout, on::MainNamed, on::Adopted,
-                 on::MissedExit, on::EarlierExit, on::Unrecorded, on::Resume,
+    std::variant<on::Start, on::Restart, on::Stop, on::Kill, on::RunJob, on::EndRun, on::Deadline,
+                 on::Note, on::Prepared, on::StartFailed, on::ReleaseAltered, on::Spawned,
+                 on::MainChanged, on::MainEnded, on::Exited, on::Healthy, on::Unhealthy,
+                 on::NotReady, on::MemoryExceeded, on::StatusText, on::ExtendTimeout, on::MainNamed,
+                 on::Adopted, on::MissedExit, on::EarlierExit, on::Unrecorded, on::Resume,
                  on::DependenciesSettled>;
 
 namespace act {

@@ -106,8 +106,9 @@ protocol::InstanceStatus statusOf(const Lifecycle& state, const Situation& situa
   status.status_text = record.process->status_text;
   if (record.process->pre_start) status.note = "running pre_start";
   if (status.note.empty()) status.note = record.process->postponed;
-  if (state.phase == Phase::kStopping && state.attempt.is_saving)
-    status.note = fmt::format("has up to {} to save its data", formatDuration(spec.saving_grace));
+  if (state.phase == Phase::kStopping && state.attempt.saving && state.attempt.saving->hasData())
+    status.note = fmt::format("has up to {} to save its data, while it works",
+                              formatDuration(spec.saving_grace));
   status.network_problem = describeLostDependency(spec, *record.process);
   return status;
 }
@@ -120,6 +121,7 @@ protocol::StartReply startReplyOf(const Lifecycle& state, const GenerationRecord
   reply.pid = record.process ? record.process->pid : 0;
   reply.took = std::chrono::duration_cast<Millis>(now - state.start_request->at);
   reply.not_limited = state.not_limited;
+  reply.warning = state.attempt.warning;
   reply.cut_save = state.start_request->cut_save;
   reply.health_answer = redact(state.attempt.probe_answer, secrets);
   if (reply.state == InstanceState::kReady) return reply;

@@ -11,6 +11,7 @@
 #include "shim/decide/reports.h"
 #include "shim/launch/tool_plans.h"
 #include "shim/os/child.h"
+#include "shim/os/descendants.h"
 #include "shim/os/proc.h"
 #include "shim/os/programs.h"
 
@@ -49,9 +50,7 @@ void tieToThisProcess(const PipeEnds& tether, int group) {
 void killSession(int leader) {
   constexpr int kMostPasses = 10;  // a process may fork during a pass
   if (leader <= 0) return;
-  std::vector<int> family{leader};
-  for (size_t i = 0; i < family.size(); ++i)
-    family.append_range(childrenOf(family[i]).value_or(std::vector<int>()));
+  const std::vector<int> family = withDescendants({leader});
   signalOwnGroup(leader, SIGKILL);
   for (size_t i = 1; i < family.size(); ++i) ::kill(family[i], SIGKILL);
   std::set<int> killed = {leader};

@@ -16,7 +16,6 @@ namespace {
 constexpr Millis kShortestSpan{250};
 constexpr Millis kLongestSpan{60'000};
 constexpr int kProcessesPerTurn = 32;
-constexpr int kMaxTreeSize = 1024;
 
 uint64_t growth(uint64_t before, uint64_t now) { return now > before ? now - before : 0; }
 
@@ -123,9 +122,7 @@ UsageSampler::Tree UsageSampler::readTree(const MainProcess& main) {
   const auto page_size = static_cast<uint64_t>(::sysconf(_SC_PAGESIZE));
   Tree tree;
   tree.instance = main.instance;
-  for (std::vector<int> pending{main.pid}; !pending.empty() && tree.processes < kMaxTreeSize;) {
-    const int pid = pending.back();
-    pending.pop_back();
+  for (const int pid : main.processes()) {
     const auto stat = readProcStat(pid);
     if (!stat) continue;
     const IoFigures io = ioFigures(pid);
@@ -134,8 +131,6 @@ UsageSampler::Tree UsageSampler::readTree(const MainProcess& main) {
     tree.ticks += stat->user_ticks + stat->system_ticks + stat->reaped_ticks;
     tree.read += io.read;
     tree.written += io.written;
-    if (const auto children = childrenOf(pid))
-      pending.insert(pending.end(), children->begin(), children->end());
   }
   return tree;
 }

@@ -31,6 +31,7 @@ class UsageSampler {
   struct MainProcess {
     protocol::InstanceRef instance;
     int pid = 0;
+    std::function<std::vector<int>()> processes;  // all of its instance
   };
   using ListProcesses = std::function<std::vector<MainProcess>()>;
   using OnSample = std::function<void(const protocol::HostSample&)>;

@@ -13,8 +13,10 @@
 
 #include "base/file.h"
 #include "shim/os/accept_queue.h"
+#include "shim/os/descendants.h"
 #include "shim/os/netlink.h"
 #include "shim/os/proc.h"
+#include "shim/os/process_tag.h"
 
 namespace cctl::shim {
 namespace {
@@ -180,8 +182,8 @@ void addConnectionsTo(const Running& one, const std::vector<TcpSocket>& sockets,
       if (socket.inode != 0) inodes.insert(socket.inode);
     }
   Owners owners;
-  if (const auto leader = inodes.empty() ? std::nullopt : readProcStat(one.pid))
-    for (const int pid : sessionMembers(one.pid, leader->start_ticks))
+  if (!inodes.empty())  // with the helpers of a container, which hold its published ports
+    for (const int pid : one.pid == one.program_pid ? one.processes() : withDescendants({one.pid}))
       addSockets(pid, inodes, owners);
   for (const TcpSocket* socket : on_ports) {
     const NamedPort& port = ports.at(socket->local_port);
@@ -273,9 +275,12 @@ std::string commandOf(int pid) {
 const Running* serviceOf(int pid, const std::vector<Running>& running) {
   const auto stat = pid > 0 ? readProcStat(pid) : std::nullopt;
   if (!stat) return nullptr;
-  const auto found = std::find_if(running.begin(), running.end(), [&](const Running& one) {
-    return one.pid == pid || one.pid == stat->session;
+  const std::vector<int> line = withAncestors(pid);
+  auto found = std::ranges::find_if(running, [&](const Running& one) {
+    return one.pid == stat->session || std::ranges::contains(line, one.pid);
   });
+  if (const uint64_t tag = found == running.end() ? processTagOf(pid) : 0)  // an orphan
+    found = std::ranges::find(running, tag, [](const Running& one) { return processTagOf(one.pid); });
   return found == running.end() ? nullptr : &*found;
 }
 

@@ -1,10 +1,12 @@
 #include "shim/os/listener_owner.h"
 
 #include <algorithm>
+#include <optional>
 #include <set>
 
 #include "base/file.h"
 #include "shim/os/proc.h"
+#include "shim/os/process_tag.h"
 
 namespace cctl::shim {
 namespace {
@@ -35,25 +37,34 @@ void addListeners(const std::string& path, int port, std::set<std::string>& inod
   }
 }
 
-bool mayHoldSocket(int pid, const std::set<std::string>& inodes) {
+// nullopt if /proc hides the descriptors.
+std::optional<bool> holdsSocket(int pid, const std::set<std::string>& inodes) {
   const auto descriptors = descriptorsOf(pid);
-  if (!descriptors) return descriptors.error().code != Code::kNotFound;
+  if (!descriptors)
+    return descriptors.error().code == Code::kNotFound ? std::optional(false) : std::nullopt;
   return std::ranges::any_of(*descriptors,
                              [&](const auto& one) { return inodes.contains(one.second); });
 }
 
 }  // namespace
 
-bool listensOutsideSession(int pid, uint64_t start_ticks, int port) {
-  return listensOutside(pid, port, [&] { return sessionMembers(pid, start_ticks); });
-}
-
-bool listensOutside(int pid, int port, const std::function<std::vector<int>()>& others) {
+ListenerOwner listenerOwnerOf(int port, int main,
+                              const std::function<std::vector<int>()>& processes) {
   std::set<std::string> inodes;
-  addListeners(fmt::format("/proc/{}/net/tcp", pid), port, inodes);
-  addListeners(fmt::format("/proc/{}/net/tcp6", pid), port, inodes);
-  const auto may_hold = [&](int member) { return mayHoldSocket(member, inodes); };
-  return !inodes.empty() && !may_hold(pid) && std::ranges::none_of(others(), may_hold);
+  addListeners(fmt::format("/proc/{}/net/tcp", main), port, inodes);
+  addListeners(fmt::format("/proc/{}/net/tcp6", main), port, inodes);
+  const auto may_hold = [&](int pid) { return holdsSocket(pid, inodes).value_or(true); };
+  if (inodes.empty() || may_hold(main) || std::ranges::any_of(processes(), may_hold))
+    return ListenerOwner::kInstance;
+  const uint64_t started = readProcStat(main).value_or(ProcStat()).start_ticks;
+  const auto is_another = [&](int pid) {
+    if (!holdsSocket(pid, inodes).value_or(false)) return false;
+    const uint64_t tag = processTagOf(pid);
+    return (tag != 0 && tag != processTagOf(main)) ||
+           readProcStat(pid).value_or(ProcStat()).start_ticks < started;
+  };
+  return std::ranges::any_of(allPids(), is_another) ? ListenerOwner::kAnother
+                                                    : ListenerOwner::kUnknown;
 }
 
 }  // namespace cctl::shim

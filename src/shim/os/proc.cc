@@ -132,8 +132,9 @@ std::vector<int> sessionMembers(int main, uint64_t start_ticks) {
   return members;
 }
 
-std::optional<std::vector<int>> childrenOf(int pid) {
-  const auto text = readFile(fmt::format("/proc/{0}/task/{0}/children", pid), 1u << 20);
+std::optional<std::vector<int>> childrenOf(int pid, int thread) {
+  const auto text =
+      readFile(fmt::format("/proc/{}/task/{}/children", pid, thread ? thread : pid), 1u << 20);
   if (!text) return std::nullopt;
   std::vector<int> children;
   for (const std::string_view word : words(*text))
@@ -141,18 +142,14 @@ std::optional<std::vector<int>> childrenOf(int pid) {
   return children;
 }
 
-TreeUsage treeUsage(int pid) {
-  constexpr int kMostProcesses = 1024;  // this runs in the event loop
+TreeUsage treeUsage(const std::vector<int>& pids) {
   TreeUsage usage;
-  for (std::vector<int> pending{pid}; !pending.empty() && usage.processes < kMostProcesses;) {
-    const int next = pending.back();
-    pending.pop_back();
-    const auto stat = readProcStat(next);
+  for (const int pid : pids) {
+    const auto stat = readProcStat(pid);
     if (!stat) continue;
     ++usage.processes;
     usage.rss_pages += stat->rss_pages;
     usage.ticks += stat->user_ticks + stat->system_ticks + stat->reaped_ticks;
-    for (const int child : childrenOf(next).value_or(std::vector<int>{})) pending.push_back(child);
   }
   return usage;
 }

@@ -59,16 +59,16 @@ inline std::optional<uint64_t> realUidOf(int pid) { return procNumber(pid, "stat
 // Whether the process still runs this very executable: it has not got to its exec yet.
 bool runsOwnExecutable(int pid);
 
-// Sums over a process and its descendants. Shared pages count once per process.
+// Sums over processes. Shared pages count once per process.
 struct TreeUsage {
   int processes = 0;
   uint64_t rss_pages = 0;
   uint64_t ticks = 0;
 };
-TreeUsage treeUsage(int pid);
+TreeUsage treeUsage(const std::vector<int>& pids);
 
 // Its children now (/proc/PID/task/PID/children); nothing where the kernel does not list them.
-std::optional<std::vector<int>> childrenOf(int pid);
+std::optional<std::vector<int>> childrenOf(int pid, int thread = 0);
 // In the ticks of ProcStat::start_ticks.
 uint64_t ticksNow();
 // The wall clock's time at which a process with this start time began.

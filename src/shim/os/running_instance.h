@@ -1,6 +1,7 @@
 // A generation's running process, for the code that finds its connections and files.
 #pragma once
 
+#include <functional>
 #include <map>
 #include <set>
 #include <string>
@@ -20,6 +21,8 @@ struct RunningInstance {
   int program_pid = 0;                 // see ProcessTree::programPid()
   std::set<int> own_ports{};           // those that it binds itself, as its network has them
   bool is_checked_by_command = false;  // which connects from the host's network
+  // See ProcessTree::processes(). It lists none once the generation is gone.
+  std::function<std::vector<int>()> processes{};
 };
 
 }  // namespace cctl::shim

@@ -60,7 +60,9 @@ bool handlesSignal(int pid, int signal) {
 bool defersSignal(int pid, int signal) {
   const auto status = readFile(fmt::format("/proc/{}/status", pid));
   // After TERM, PostgreSQL refuses new clients and waits for the idle ones, and saves nothing.
-  if (!status || (signal == SIGTERM && status->starts_with("Name:\tpostgres\n"))) return false;
+  if (!status || (signal == SIGTERM && (status->starts_with("Name:\tpostgres\n") ||
+                                        status->starts_with("Name:\tpostmaster\n"))))
+    return false;
   return !status->contains("\nState:\tZ") && !maskHasSignal(*status, "SigIgn", signal) &&
          handlesSignal(pid, signal);
 }

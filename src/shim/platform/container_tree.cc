@@ -14,8 +14,8 @@
 #include "shim/container/network.h"
 #include "shim/container/port_filter.h"
 #include "shim/container/processes.h"
+#include "shim/os/descendants.h"
 #include "shim/os/file_time.h"
-#include "shim/os/listener_owner.h"
 #include "shim/os/netlink.h"
 #include "shim/os/signal_state.h"
 #include "shim/platform/host_tree.h"
@@ -97,16 +97,19 @@ class ContainerTree final : public ProcessTree {
                         spec_.container->has_stop_signal ? spec_.stop_signal : image().stop_signal);
   }
 
+  bool hasWorked() override { return holder_->hasWorked(); }
+  bool hasLastingFiles() const override { return holder_->hasLastingFiles(); }
+
   void followSettings() override {
     holder_->followSettings();
     refilterPorts(host_.root, spec_, holderPid());
   }
 
-  Jvms jvms() const override { return Jvms::of(containerProgramOf(holderPid())); }
-
-  bool hasForeignListener(int port) const override {
-    return listensOutside(holderPid(), port, [this] { return descendantsOf(holderPid()); });
+  Jvms jvms() const override {
+    return Jvms::of(withDescendants({containerProgramOf(holderPid())}));
   }
+
+  bool hasForeignListener(int port) const override { return holder_->hasForeignListener(port); }
 
   protocol::Probe readinessProbe(protocol::Probe probe) const override {
     if (probe.kind != protocol::ProbeKind::kNone) return probe;
@@ -148,9 +151,10 @@ class ContainerTree final : public ProcessTree {
     const int program = containerProgramOf(holderPid());
     return program != 0 ? program : holderPid();
   }
-  uint64_t residentBytes() const override { return residentBytesBelow(programPid()); }
+  std::vector<int> processes() const override { return withDescendants({programPid()}); }
+  uint64_t residentBytes() const override { return residentBytesOf(processes()); }
   void addUsage(protocol::InstanceStatus& status) const override {
-    addUsageBelow(programPid(), status);
+    addUsageOf(processes(), status);
   }
 
  private:

@@ -5,6 +5,7 @@
 #include <csignal>
 
 #include "base/cancel.h"
+#include "shim/os/descendants.h"
 #include "shim/os/proc.h"
 #include "shim/os/process_tag.h"
 #include "shim/platform/config_check.h"
@@ -101,7 +102,7 @@ class HostDriver final : public Driver {
   }
 
   void killSession(const ProcessRecord& process) override {
-    for (const int member : sessionMembers(process.pid, process.start_ticks))
+    for (const int member : withDescendants(sessionMembers(process.pid, process.start_ticks)))
       signalProcess(openPidfd(member), member, SIGKILL);
   }
 

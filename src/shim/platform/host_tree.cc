@@ -9,6 +9,8 @@
 #include <csignal>
 #include <set>
 
+#include "model/core/host_paths.h"
+#include "shim/data/lasting_files.h"
 #include "shim/os/child.h"
 #include "shim/os/connections.h"
 #include "shim/os/listener_owner.h"
@@ -16,6 +18,7 @@
 #include "shim/os/oom_kill.h"
 #include "shim/os/proc.h"
 #include "shim/os/signal_state.h"
+#include "shim/os/work_meter.h"
 #include "shim/platform/generation_output.h"
 #include "shim/platform/tree_members.h"
 #include "shim/prepare/host_plans.h"
@@ -135,10 +138,13 @@ class HostTree final : public ProcessTree {
 
   bool signalMain(int signal) override {
     noteWorkingDir();
+    std::ignore = members_.all();  // now, while their parents live
     return main_.pid > 0 && signalProcess(main_.pidfd, main_.pid, signal);
   }
   void signalAll(int signal) override {
-    if (main_.pid > 0) members_.signalMainGroup(signal);
+    if (main_.pid == 0) return;
+    std::ignore = members_.all();  // now, while their parents live
+    members_.signalMainGroup(signal);
   }
 
   SignalState signalState() const override {
@@ -146,20 +152,28 @@ class HostTree final : public ProcessTree {
     const bool is_alive = aliveProcess(main_.pid, main_.start_ticks).has_value();
     return {.handles_stop_signal = !is_alive || handlesSignal(main_.pid, spec_.stop_signal),
             .main_dumps_core = is_alive && isDumpingCore(main_.pid),
-            .any_dumps_core =
-                std::ranges::any_of(sessionMembers(main_.pid, main_.start_ticks), isDumpingCore)};
+            .any_dumps_core = std::ranges::any_of(members_.all(), isDumpingCore)};
   }
 
   bool catchesStopSignal() const override {
-    const auto catches = [this](int pid) { return defersSignal(pid, spec_.stop_signal); };
-    return main_.pid != 0 && (catches(main_.pid) || std::ranges::any_of(remaining(), catches));
+    return std::ranges::any_of(members_.all(),
+                               [this](int pid) { return defersSignal(pid, spec_.stop_signal); });
+  }
+
+  bool hasWorked() override { return run_.work.haveWorked(members_.all()); }
+
+  bool hasLastingFiles() const override {
+    const protocol::InstanceRef owner = spec_.dataOwner();
+    const auto files =
+        findLastingFiles(paths::dataDir(host_.root, owner.service, owner.index), {"."}, {});
+    return !files || !files->empty();
   }
 
   void followSettings() override { output_.applyLimits(); }
   void setPrintsStacks(bool prints) override { output_.setSkipsOutput(prints); }
 
   Jvms jvms() const override {
-    return aliveProcess(main_.pid, main_.start_ticks) ? Jvms::of(main_.pid) : Jvms();
+    return aliveProcess(main_.pid, main_.start_ticks) ? Jvms::of(members_.all()) : Jvms();
   }
 
   void clear(const act::Clear& how) override {
@@ -210,32 +224,39 @@ class HostTree final : public ProcessTree {
   }
 
   bool hasForeignListener(int port) const override {
-    return listensOutsideSession(main_.pid, main_.start_ticks, port);
+    return ownerOfListener(port) != ListenerOwner::kInstance;
   }
 
   // If the kernel's table cannot be read, nothing speaks against the program.
-  std::string whyNotListening() const override {
+  Listening listening() const override {
     const auto open =
         openSocketTable().and_then([](const Fd& table) { return listeningPorts(table, ""); });
+    if (!open) return {};
     std::vector<std::string> silent;
+    std::string doubt;
     for (const auto& [name, port] : spec_.ports) {
-      if (std::ranges::count(spec_.udp_ports, name) + std::ranges::count(spec_.sockets, name) > 0)
+      if (std::ranges::contains(spec_.udp_ports, name) ||
+          std::ranges::contains(spec_.sockets, name))
         continue;
-      if (!open || (open->contains(port) && !hasForeignListener(port))) return "";
+      const auto owner = open->contains(port) ? std::optional(ownerOfListener(port)) : std::nullopt;
+      if (owner == ListenerOwner::kInstance) return {};
+      if (owner == ListenerOwner::kUnknown)
+        doubt = fmt::format(
+            "counts as ready, although the listener on port {} ({}) is none of its own processes",
+            name, port);
       silent.push_back(fmt::format("{} ({})", name, port));
     }
-    return fmt::format(
-        "it does not listen on port {}; if it never does, set `health: {{ready: off}}`",
-        fmt::join(silent, " or "));
+    if (!doubt.empty()) return {.doubt = doubt};
+    return {.why_not = fmt::format(
+                "it does not listen on port {}; if it never does, set `health: {{ready: off}}`",
+                fmt::join(silent, " or "))};
   }
 
   Taker takerOf(const protocol::Probe& probe, const std::string& client_address,
                 int client_port) const override {
     std::vector<int> others;
     for (const GenerationRecord& one : host_.state.find(id().ref)->generations)
-      if (one.generation != spec_.generation && one.process)
-        for (const int pid : sessionMembers(one.process->pid, one.process->start_ticks))
-          others.push_back(pid);
+      if (one.generation != spec_.generation && one.process) others.append_range(processesOf(one));
     // A TCP connection succeeds before anybody accepts it, but a request does not.
     if (others.empty() && probe.kind != protocol::ProbeKind::kTcp) return Taker::kService;
     const auto pid = acceptorOf(client_address, client_port, spec_.ports.at(probe.port), others);
@@ -244,10 +265,11 @@ class HostTree final : public ProcessTree {
   }
 
   int programPid() const override { return main_.pid; }
-  uint64_t residentBytes() const override { return residentBytesBelow(main_.pid); }
+  std::vector<int> processes() const override { return members_.all(); }
+  uint64_t residentBytes() const override { return residentBytesOf(processes()); }
 
   void addUsage(protocol::InstanceStatus& status) const override {
-    if (aliveProcess(main_.pid, main_.start_ticks)) addUsageBelow(main_.pid, status);
+    if (aliveProcess(main_.pid, main_.start_ticks)) addUsageOf(processes(), status);
   }
 
  private:
@@ -261,6 +283,7 @@ class HostTree final : public ProcessTree {
     Timer dir_poll;
     std::string working_dir;                       // of the main process, when it was last seen
     std::set<std::pair<int, uint64_t>> signalled;  // one by one: PID and start time
+    WorkMeter work;
     int exit_log_checks = 0;
     bool left_processes = false;
   };
@@ -269,6 +292,18 @@ class HostTree final : public ProcessTree {
   bool hasCgroup() const { return spec_.limit_memory || spec_.limit_cpu; }
   uint64_t oomKills() const {
     return spec_.limit_memory || spec_.container ? host_.cgroups.killedForMemory(id().name()) : 0;
+  }
+
+  ListenerOwner ownerOfListener(int port) const {
+    return listenerOwnerOf(port, main_.pid, [this] { return members_.all(); });
+  }
+
+  // Of another generation of this instance.
+  std::vector<int> processesOf(const GenerationRecord& other) const {
+    const MainProcess main{.pid = other.process->pid,
+                           .start_ticks = other.process->start_ticks,
+                           .under_anchor = main_.under_anchor};
+    return TreeMembers(host_, {id().ref, other.generation}, /*has_cgroup=*/false, main).all();
   }
 
   void track(const ProcessRecord& process) {
@@ -469,14 +504,17 @@ class HostTree final : public ProcessTree {
 
 }  // namespace
 
-uint64_t residentBytesBelow(int pid) { return pagesToBytes(treeUsage(pid).rss_pages); }
+uint64_t residentBytesOf(const std::vector<int>& pids) {
+  return pagesToBytes(treeUsage(pids).rss_pages);
+}
 
-void addUsageBelow(int pid, protocol::InstanceStatus& status) {
-  const auto stat = readProcStat(pid);
+void addUsageOf(const std::vector<int>& pids, protocol::InstanceStatus& status) {
+  const auto stat = pids.empty() ? std::nullopt : readProcStat(pids.front());
   if (!stat) return;
+  const int pid = pids.front();
   status.rss = pagesToBytes(stat->rss_pages);
   status.cpu = ticksToMillis(stat->user_ticks + stat->system_ticks);
-  const TreeUsage tree = treeUsage(pid);
+  const TreeUsage tree = treeUsage(pids);
   status.processes = tree.processes;
   status.total_rss = pagesToBytes(tree.rss_pages);
   status.total_cpu = ticksToMillis(tree.ticks);

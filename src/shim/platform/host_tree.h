@@ -6,9 +6,9 @@
 
 namespace cctl::shim {
 
-// Of a process and its descendants.
-uint64_t residentBytesBelow(int pid);
-void addUsageBelow(int pid, protocol::InstanceStatus& status);
+// The main process comes first.
+uint64_t residentBytesOf(const std::vector<int>& pids);
+void addUsageOf(const std::vector<int>& pids, protocol::InstanceStatus& status);
 
 // `host` and `spec` must outlive the result.
 std::unique_ptr<ProcessTree> makeHostTree(Host& host, const protocol::GenerationSpec& spec,

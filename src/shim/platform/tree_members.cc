@@ -3,8 +3,10 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <ranges>
 #include <set>
 
+#include "shim/os/descendants.h"
 #include "shim/os/proc.h"
 #include "shim/os/process_tag.h"
 
@@ -19,11 +21,30 @@ std::vector<int> TreeMembers::inCgroup() const {
   return has_cgroup_ ? host_.cgroups.members(name_) : std::vector<int>();
 }
 
+std::vector<int> TreeMembers::all() const {
+  if (main_.pid == 0) return {};
+  std::vector<int> pids{main_.pid};
+  if (!aliveProcess(main_.pid, main_.start_ticks)) pids.clear();
+  if (const auto orphans = orphansOfAnchor()) {
+    pids.append_range(inCgroup());
+    pids.append_range(*orphans | std::views::filter([this](int pid) { return contains(pid); }));
+  } else {
+    pids.append_range(remaining());
+  }
+  pids = withDescendants(std::move(pids));
+  seen_.clear();
+  for (const int pid : pids)
+    if (const auto stat = readProcStat(pid)) seen_[pid] = stat->start_ticks;
+  return pids;
+}
+
 // What a shim of version 0.1.0 started has no tag, only its environment.
 bool TreeMembers::contains(int pid) const {
   const auto stat = readProcStat(pid);
   if (!stat || stat->dead()) return false;
   if (stat->session == main_.pid && ownsSession(stat->start_ticks)) return true;
+  if (const auto seen = seen_.find(pid); seen != seen_.end() && seen->second == stat->start_ticks)
+    return true;
   return processTagOf(pid) == tag_ || std::ranges::count(inCgroup(), pid) > 0 ||
          nameByEnvironment(environmentOf(pid), host_.root) == name_;
 }

@@ -1,7 +1,9 @@
-// Finds and signals the descendants of a main process, by session, control group, tag and
-// environment. It never takes a reused PID for one of them.
+// The one answer to "which processes are this instance?": the main process, its orphans, and all
+// that descend from either, in any session. An orphan is known by its session, control group, tag
+// or environment, or because it was seen as a descendant. A reused PID is never taken for a member.
 #pragma once
 
+#include <map>
 #include <optional>
 #include <vector>
 
@@ -30,6 +32,8 @@ class TreeMembers {
         main_(main) {}
 
   uint64_t tag() const { return tag_; }
+  // The main process comes first, while it lives.
+  std::vector<int> all() const;
   bool contains(int pid) const;
   // What the ended main process has left. It includes dying processes whose owner is unknown.
   std::vector<int> remaining() const;
@@ -48,6 +52,8 @@ class TreeMembers {
   const uint64_t tag_;
   const bool has_cgroup_;
   const MainProcess& main_;
+  // The start times of the members that all() found last. `su -l` drops all other marks.
+  mutable std::map<int, uint64_t> seen_;
 };
 
 }  // namespace cctl::shim

@@ -41,7 +41,7 @@ void tryReadiness(Generation& generation, const protocol::GenerationSpec& next,
   const Probe probe = generation.tree().readinessProbe(next.ready);
   const std::string postponed = generation.record().process->postponed;
   if (probe.awaits_listener && (!now.awaits_listener || !postponed.empty())) {
-    const std::string why = generation.tree().whyNotListening();
+    const std::string why = generation.tree().listening().why_not;
     return done(why.empty() ? "" : "its next start will wait for a listener, but " + why);
   }
   const bool begins_to_repeat = probe.interval && (!now.interval || !postponed.empty());

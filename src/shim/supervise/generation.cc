@@ -179,6 +179,11 @@ void Generation::handle(LifecycleEvent event) {
   if (mayEndProcess(event) && hasProcess()) now.signals = tree_->signalState();
   if (spec_.saving_grace > Millis(0) && !state_.isEnding() && maySignalStop(event))
     now.signals.may_save = tree_->catchesStopSignal();
+  if (const auto& saving = state_.attempt.saving;
+      saving && before == Phase::kStopping && std::holds_alternative<on::Deadline>(event)) {
+    now.signals.has_worked = tree_->hasWorked();
+    now.signals.has_lasting_files = saving->asksForFiles(now.now) && tree_->hasLastingFiles();
+  }
   if (std::holds_alternative<on::Unhealthy>(event))
     now.signals.prints_stacks = tree_->jvms().canPrintStacks();
   if (state_.turn.isDue()) now.has_free_turn = owner_.has_free_turn(*this);

@@ -126,6 +126,7 @@ Result<ProbeTarget> Health::targetOf(const protocol::Probe& probe) const {
 
 void Health::checkReadiness() {
   ++starts_;
+  doubt_.clear();
   auto target = targetOf(tree_.readinessProbe(spec_.ready));
   if (!target) {
     probe_problem_ = target.error().message;  // the start timeout reports it
@@ -136,10 +137,14 @@ void Health::checkReadiness() {
     const bool is_foreign =
         spec_.ready.kind != ProbeKind::kExec && port != 0 && tree_.hasForeignListener(port);
     if (is_foreign) return fmt::format("port {} is answered by another process", port);
-    return spec_.ready.awaits_listener ? tree_.whyNotListening() : tree_.whyUnreachable();
+    if (!spec_.ready.awaits_listener) return tree_.whyUnreachable();
+    Listening listening = tree_.listening();
+    doubt_ = std::move(listening.doubt);
+    return listening.why_not;
   };
-  readiness_ = std::make_unique<ReadinessProbe>(platform_.loop, std::move(*target), objection,
-                                                [this] { sink_(on::Healthy{lastAnswer()}); });
+  readiness_ =
+      std::make_unique<ReadinessProbe>(platform_.loop, std::move(*target), objection,
+                                       [this] { sink_(on::Healthy{lastAnswer(), doubt_}); });
 }
 
 void Health::recheck(RecheckDone done) {

@@ -69,6 +69,7 @@ class Health {
   int starts_ = 0;             // that this shim has seen
   std::string address_;        // {{host.address}} in the spec that is being checked
   std::string probe_problem_;  // why the readiness probe cannot run
+  std::string doubt_;          // see Listening
   std::unique_ptr<ReadinessProbe> readiness_;
   std::unique_ptr<ReadinessWatch> repeated_;
   std::vector<RecheckDone> rechecks_;  // share one attempt

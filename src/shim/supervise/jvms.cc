@@ -6,10 +6,9 @@
 #include <array>
 #include <climits>
 #include <csignal>
-#include <set>
+#include <ranges>
 
 #include "base/file.h"
-#include "shim/container/processes.h"
 #include "shim/os/proc.h"
 #include "shim/os/signal_state.h"
 #include "shim/os/spawn.h"
@@ -49,15 +48,12 @@ bool isJvm(int pid) {
 
 }  // namespace
 
-Jvms Jvms::of(int main_pid) {
+Jvms Jvms::of(const std::vector<int>& processes) {
   Jvms jvms;
-  const auto main = readProcStat(main_pid);
-  if (!main || jvms.add(main_pid)) return jvms;
-  std::set<int> others;
-  for (const int pid : descendantsOf(main_pid)) others.insert(pid);
-  for (const int pid : sessionMembers(main_pid, main->start_ticks)) others.insert(pid);
+  if (processes.empty() || jvms.add(processes.front())) return jvms;
+  const int main_pid = processes.front();
   bool has_any = false;
-  for (const int pid : others) has_any = jvms.add(pid) || has_any;
+  for (const int pid : processes | std::views::drop(1)) has_any = jvms.add(pid) || has_any;
   jvms.behind_script_ =
       has_any && (!catchesSignal(main_pid, SIGQUIT) ||
                   std::ranges::count(kShellNames, executableNameOf(main_pid)) > 0);

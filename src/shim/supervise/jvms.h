@@ -11,8 +11,9 @@ namespace cctl::shim {
 class Jvms {
  public:
   Jvms() = default;
-  // The main process if that is a JVM, or else those among its descendants and in its session.
-  static Jvms of(int main_pid);
+  // The first of the processes, which is the main one, if that is a JVM. Otherwise those among the
+  // others.
+  static Jvms of(const std::vector<int>& processes);
 
   // Whether the main process only wraps them: it is a shell, or has no handler for SIGQUIT.
   bool areBehindScript() const { return behind_script_; }

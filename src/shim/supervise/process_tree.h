@@ -22,6 +22,11 @@ struct Sender {
   uint64_t tag = 0;  // 0: none, or not looked up
 };
 
+struct Listening {
+  std::string why_not{};  // empty if it listens
+  std::string doubt{};    // something listens, but its owner cannot be told
+};
+
 // Destroying it leaves the processes running.
 class ProcessTree {
  public:
@@ -42,7 +47,10 @@ class ProcessTree {
   virtual void signalAll(int signal) = 0;
   // A container leaves no cores, so it has the default.
   virtual SignalState signalState() const { return {}; }
-  virtual bool catchesStopSignal() const { return false; }  // see SignalState::may_save
+  // See the members of SignalState.
+  virtual bool catchesStopSignal() const { return false; }
+  virtual bool hasWorked() { return false; }
+  virtual bool hasLastingFiles() const { return false; }
   virtual Jvms jvms() const { return {}; }
   // While a thread dump is printed, standard output stays out of the exit's last lines.
   virtual void setPrintsStacks(bool /*prints*/) {}
@@ -71,13 +79,15 @@ class ProcessTree {
   virtual void aim(ProbeTarget& /*target*/) const {}
   // Why clients could not reach a program that has passed its probe; empty if they could.
   virtual std::string whyUnreachable() const { return {}; }
-  // Empty if the program listens on one of the TCP ports that it binds itself.
-  virtual std::string whyNotListening() const { return {}; }
+  // Whether the program listens on one of the TCP ports that it binds itself.
+  virtual Listening listening() const { return {}; }
   // Empty unless a helper of its network keeps ending.
   virtual std::string networkProblem() const { return {}; }
 
   // The main process, or the one that it stands for.
   virtual int programPid() const = 0;
+  // That process and all others of the program, without the helpers of a container.
+  virtual std::vector<int> processes() const { return {}; }
   virtual uint64_t residentBytes() const = 0;
   virtual void addUsage(protocol::InstanceStatus& status) const = 0;
 };

@@ -409,6 +409,16 @@ void Supervisor::signal(const protocol::SignalRequest& request, Done<protocol::E
   done(protocol::Empty{});
 }
 
+protocol::EndStopReply Supervisor::endStop(const protocol::EndStopRequest& request) {
+  for (Generation* one : generations_->of(request.instance)) {
+    if (!one->state().isEnding()) continue;
+    journalRequest(storage_, one->id(), request.caller, "end its stop");
+    one->post(on::Kill{});
+    return {.was_stopping = true};
+  }
+  return {};
+}
+
 void Supervisor::preStop(const protocol::PreStopRequest& request, Done<protocol::Empty> done) {
   renderings_->preStop(request, std::move(done));
 }
@@ -531,7 +541,10 @@ std::vector<Supervisor::Running> Supervisor::running() const {
     if (const protocol::GenerationSpec& spec = one->spec(); one->hasProcess())
       found.push_back({one->id().ref, spec.version, one->record().process->pid, spec.generation,
                        spec.ports, spec.sockets, one->tree().programPid(), ownPortsOf(spec),
-                       isCheckedByCommand(spec)});
+                       isCheckedByCommand(spec), [this, id = one->id()] {
+                         const Generation* now = generations_->find(id);
+                         return now ? now->tree().processes() : std::vector<int>();
+                       }});
   return found;
 }
 

@@ -9,6 +9,7 @@
 #include <string>
 #include <vector>
 
+#include "protocol/end_stop.h"
 #include "protocol/instances.h"
 #include "protocol/pre_stop.h"
 #include "protocol/recheck.h"
@@ -52,6 +53,7 @@ class Supervisor {
   void stop(const protocol::StopRequest& request, Done<protocol::StopReply> done);
   void restart(const protocol::RestartRequest& request, Done<protocol::StartReply> done);
   void signal(const protocol::SignalRequest& request, Done<protocol::Empty> done);
+  protocol::EndStopReply endStop(const protocol::EndStopRequest& request);
   void preStop(const protocol::PreStopRequest& request, Done<protocol::Empty> done);
   void recheck(const protocol::RecheckRequest& request, Done<protocol::RecheckReply> done);
   // Starts a run of a scheduled job, and returns its start time.

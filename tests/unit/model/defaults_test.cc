@@ -72,7 +72,7 @@ TEST_CASE("defaults: a spec of 0.11.0 keeps its own") {
   const Inventory inventory = inventoryWithWeb("health: {live: {tcp: main, failures: 10}}");
   const Manifest& today = inventory.services.at(ServiceName("web"));
   std::string text = canonicalSpec(inventory, today, Version("1"));
-  const std::string mark = R"("defaults":2,)";
+  const std::string mark = R"("defaults":3,)";
   text.erase(text.find(mark), mark.size());
   const Spec old = parseSpec(text).value();
   CHECK(old.manifest.user.empty());
@@ -81,6 +81,19 @@ TEST_CASE("defaults: a spec of 0.11.0 keeps its own") {
   CHECK(old.manifest.health.live.value().interval == 1s);
   CHECK(specDigest(old) == sha256Hex(text));
   CHECK(isSpecOf(inventory, today, Version("1"), specDigest(old)));
+}
+
+TEST_CASE("defaults: only a spec of 0.13.0 lets a service without `stateful` save") {
+  CHECK(webWith("").stop.saving_grace == 5min);
+  CHECK(webWith("stateful: false").stop.saving_grace == 0s);
+  const Inventory inventory = inventoryWithWeb("");
+  const Manifest& today = inventory.services.at(ServiceName("web"));
+  std::string text = canonicalSpec(inventory, today, Version("1"));
+  text.replace(text.find(R"("defaults":3)"), 12, R"("defaults":2)");
+  const auto old = specWithOldDefaults(inventory, today, Version("1"), sha256Hex(text));
+  REQUIRE(old);
+  CHECK(old->manifest.stop.saving_grace == 0s);
+  CHECK(old->manifest.has_default_user);
 }
 
 TEST_CASE("defaults: a secret in arguments needs the filter raw") {

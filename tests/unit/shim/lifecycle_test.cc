@@ -71,6 +71,7 @@ std::vector<LifecycleEvent> everyLifecycleEvent() {
           on::Restart{},
           on::Stop{},
           on::Stop{.until_next_shim = true},
+          on::Kill{},
           on::RunJob{},
           on::Deadline{},
           on::Note{protocol::EventKind::kStart, "note"},

@@ -15,6 +15,10 @@ protocol::InstanceStatus readyStatus(const std::string& service) {
   return status;
 }
 
+UsageSampler::MainProcess processOf(int pid) {
+  return {{"a", 0}, pid, [pid] { return std::vector{pid}; }};
+}
+
 TEST_CASE("monitor: the tracker reports only differences") {
   InstanceTracker tracker;
   CHECK(tracker.update({readyStatus("a"), readyStatus("b")}).changed.size() == 2);
@@ -49,7 +53,7 @@ TEST_CASE("monitor: the sampler keeps one hour, and samples only while it record
   EventLoop loop(clock);
   int samples = 0;
   UsageSampler sampler(
-      loop, "/", [] { return std::vector<UsageSampler::MainProcess>{{{"a", 0}, ::getpid()}}; },
+      loop, "/", [] { return std::vector<UsageSampler::MainProcess>{processOf(::getpid())}; },
       [&](const protocol::HostSample&) { ++samples; });
   const auto pass = [&](int intervals) {
     loop.turn(Millis(0));
@@ -92,7 +96,7 @@ TEST_CASE("monitor: an instance's counters do not fall when one of its processes
   EventLoop loop(clock);
   while (std::clock() < CLOCKS_PER_SEC / 10) continue;
   constexpr int kNoProcess = 1 << 30;
-  std::vector<UsageSampler::MainProcess> running{{{"a", 0}, ::getpid()}, {{"a", 0}, kNoProcess}};
+  std::vector<UsageSampler::MainProcess> running{processOf(::getpid()), processOf(kNoProcess)};
   UsageSampler sampler(loop, "/", [&] { return running; }, [](const protocol::HostSample&) {});
   sampler.setRecording(true);
   loop.turn(Millis(0));
@@ -110,7 +114,7 @@ TEST_CASE("monitor: an instance's counters do not fall when one of its processes
 TEST_CASE("monitor: an instance that no longer runs keeps its usage history") {
   ManualClock clock;
   EventLoop loop(clock);
-  std::vector<UsageSampler::MainProcess> running{{{"a", 0}, ::getpid()}};
+  std::vector<UsageSampler::MainProcess> running{processOf(::getpid())};
   UsageSampler sampler(loop, "/", [&] { return running; }, [](const protocol::HostSample&) {});
   sampler.setRecording(true);
   loop.turn(Millis(0));
