@@ -147,6 +147,7 @@ class Reader {
  private:
   void readStep(const Node& raw, const PlayValues& values, int depth,
                 std::vector<PlayStep>& steps) {
+    if (steps_read_ > kMaxPlaySteps) return;
     if (raw.find("each_host") != nullptr) return readBlock(raw, values, depth, steps);
     const Node node = Substitution(values, problems_).apply(raw);
     MapReader map(node, "play:steps", problems_);
@@ -162,7 +163,7 @@ class Reader {
     if (node.find("steps") != nullptr)
       problems_.add(node.where(), "steps: a block of steps without each_host",
                     "write each_host: HOSTS beside it");
-    if (steps.size() >= kMaxPlaySteps)
+    if (++steps_read_ > kMaxPlaySteps)
       return problems_.add(node.where(), fmt::format("more than {} steps", kMaxPlaySteps),
                            "split the playbook");
     if (step.name.empty())
@@ -184,6 +185,7 @@ class Reader {
                            "split the playbook");
     if (body == nullptr) return;
     for (const HostName& host : readHosts(hosts, "steps.each_host")) {
+      if (steps_read_ > kMaxPlaySteps || problems_.size() > kMaxProblems) return;
       PlayValues more = values;
       more[std::string(kHostVariable)] = host.str();
       const size_t before = steps.size();
@@ -594,6 +596,7 @@ class Reader {
 
   const Inventory& inventory_;
   Problems& problems_;
+  size_t steps_read_ = 0;  // also inside blocks and `on_failure`
 };
 
 }  // namespace
