@@ -4,8 +4,8 @@
 // withholds that while fewer than `min_serving` others serve, and the backup then waits for good.
 //
 // Without a master, the clock is cut into slots that go to the indexes in turn, and an instance
-// stops only early in its own. It waits five minutes at most for `min_serving`, because nobody
-// keeps the endpoints up to date.
+// stops only early in its own. Nobody keeps the endpoints up to date then, so they count for
+// `min_serving` for five minutes at most. Its peers' ports have the last word (peer_count.h).
 #pragma once
 
 #include "shim/decide/due_restart.h"

@@ -152,14 +152,35 @@ void BackupRun::awaitTurn(const BackupFindings& /*found*/) {
   generations_.find(order_.id)->setBackupTurn(may_stop && !is_granted ? protocol::RestartTurn::kNone
                                                                       : turn_.turn());
   if (!may_stop) {
-    stage_ = "waiting for its turn";
-    began_ += kCheckEvery;
-    turn_check_ = platform_.loop.after(kCheckEvery, [this] { awaitTurn({}); });
+    waitForTurn(kCheckEvery);
+  } else if (!is_granted && situation.of_leader.endpoints.empty() && settings().min_serving > 0) {
+    stopIfPeersServe(situation.registered, since);
   } else if (is_granted && situation.wall > since + DueRestart::kPatience) {
     run("saving its files while it runs", {StepKind::kSave}, &BackupRun::handOver);
   } else {
     handOver({});
   }
+}
+
+void BackupRun::waitForTurn(Millis delay) {
+  stage_ = "waiting for its turn";
+  began_ += delay;
+  turn_check_ = platform_.loop.after(delay, [this] { awaitTurn({}); });
+}
+
+void BackupRun::stopIfPeersServe(const std::vector<Endpoint>& endpoints, WallTime waits_since) {
+  constexpr Millis kTryPeersEvery{2'000};
+  waits_since_ = waits_since;
+  peers_ = std::make_unique<PeerCount>(platform_.loop, spec_, endpoints, [this](int serving) {
+    if (outcome_) return;
+    if (isDisturbed()) return failWith(backupInterrupted());
+    if (serving < settings().min_serving) {
+      on_change_();  // a request may be waiting for this backup
+      return waitForTurn(kTryPeersEvery);
+    }
+    waits_since_.reset();
+    handOver({});
+  });
 }
 
 void BackupRun::yieldToRequest() {

@@ -11,6 +11,7 @@
 #include "shim/supervise/backup_tools.h"
 #include "shim/supervise/generations.h"
 #include "shim/supervise/guests.h"
+#include "shim/supervise/peer_count.h"
 
 namespace cctl::shim {
 
@@ -55,6 +56,8 @@ class BackupRun {
   void save(const BackupFindings& described);
   [[nodiscard]] Result<void> recordLineage();
   void awaitTurn(const BackupFindings& /*found*/);
+  void stopIfPeersServe(const std::vector<Endpoint>& endpoints, WallTime waits_since);
+  void waitForTurn(Millis delay);
   void handOver(const BackupFindings& /*found*/);
   void pauseGuests(const Result<void>& handed_over);
   void pause();
@@ -94,6 +97,7 @@ class BackupRun {
   BackupTurn turn_;
   std::optional<WallTime> waits_since_;
   Timer turn_check_;
+  std::unique_ptr<PeerCount> peers_;
   std::unique_ptr<Command> hook_;
 };
 
