@@ -8,6 +8,7 @@
 #include <tuple>
 
 #include "base/cancel.h"
+#include "base/digest.h"
 #include "base/file.h"
 #include "model/core/host_paths.h"
 #include "protocol/define.h"
@@ -28,11 +29,13 @@ struct MachineRecord {
   std::string address{};
   int ssh_port = 22;
   bool is_clone = false;
+  std::vector<std::string> host_keys{};  // digests of those of sshd
   bool operator==(const MachineRecord&) const = default;
 };
 
 CCTL_DESCRIBE(MachineRecord) {
   v("id", m.id), v("address", m.address), v("ssh_port", m.ssh_port), v("clone", m.is_clone);
+  v.maybe("host_keys", m.host_keys);
 }
 
 std::optional<MachineRecord> loadMachine(const std::string& root) {
@@ -55,6 +58,26 @@ std::string readMachineId() {
 bool hasOtherId(const MachineRecord& record) {
   const std::string id = readMachineId();
   return !record.id.empty() && !id.empty() && id != record.id;
+}
+
+// Without their comments, which may name the host.
+std::vector<std::string> readHostKeys() {
+  std::vector<std::string> digests;
+  for (const std::string& name : listDir("/etc/ssh").value_or(std::vector<std::string>())) {
+    if (!name.starts_with("ssh_host_") || !name.ends_with("_key.pub")) continue;
+    const std::string line = readFile("/etc/ssh/" + name, 1U << 16U).value_or("");
+    if (const size_t blank = line.find(' '); blank != std::string::npos)
+      digests.push_back(sha256Hex(line.substr(0, line.find_first_of(" \n", blank + 1))));
+  }
+  std::ranges::sort(digests);
+  return digests;
+}
+
+// cloud-init gives a clone new host keys, and leaves its machine ID.
+bool hasOtherHostKeys(const MachineRecord& record) {
+  const std::vector<std::string> keys = readHostKeys();
+  return !record.host_keys.empty() &&
+         std::ranges::find_first_of(keys, record.host_keys) == keys.end();
 }
 
 bool hasLostAddress(const MachineRecord& record) {
@@ -90,7 +113,8 @@ bool answersSsh(const MachineRecord& record) {
 Result<void> recordMachine(const std::string& root, const SshArrival& arrival, bool confirms) {
   const std::optional<MachineRecord> known = loadMachine(root);
   const bool is_other = known && (known->is_clone || hasOtherId(*known));
-  const MachineRecord now{readMachineId(), ownOrMainAddress(arrival.address), arrival.port};
+  const MachineRecord now{readMachineId(), ownOrMainAddress(arrival.address), arrival.port, false,
+                          readHostKeys()};
   if (known == now || (is_other && !confirms)) return {};
   const Result<void> saved = saveMachine(root, now);
   return is_other ? saved : Result<void>();  // a shim must also start on a full disk
@@ -109,7 +133,7 @@ bool mayBeCopy(const std::string& root) {
 bool detectClone(const std::string& root) {
   std::optional<MachineRecord> known = loadMachine(root);
   if (!known || known->is_clone) return known.has_value();
-  if (!hasOtherId(*known)) return false;
+  if (!hasOtherId(*known) && !hasOtherHostKeys(*known)) return false;
   awaitAnyAddress();
   known->is_clone = hasLostAddress(*known) && answersSsh(*known);
   // If the disk refuses the record, the next start observes the same again.
@@ -124,8 +148,9 @@ bool isKnownClone(const std::string& root) {
 std::string whyCloneIsHeld(const std::string& root) {
   const MachineRecord known = loadMachine(root).value_or(MachineRecord());
   return fmt::format(
-      "this machine is a clone of {0}, so its shim starts nothing: its machine ID has changed, and "
-      "another machine has answered at {1}. If it is to replace that machine, run 'clusterctl "
+      "this machine is a clone of {0}, so its shim starts nothing: its machine ID or host key has "
+      "changed, and another machine has answered at {1}. If it is to replace that machine, run "
+      "'clusterctl "
       "bootstrap {0}'. To clear it, list it under a new name, and run 'clusterctl unbootstrap HOST "
       "--purge'",
       loadIdentity(root).value_or(Identity()).host, known.address);

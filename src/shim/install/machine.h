@@ -1,8 +1,9 @@
 // Recognizes the clone of a host's disk, which would run the original's jobs and master again.
 //
-// Bootstrap records the machine ID, and the address and port at which SSH has arrived. A shim that
-// starts is a clone only if the ID has changed, that address is gone, and an SSH server answers
-// there. Each of these alone also happens to a host that was restored, moved or renumbered.
+// Bootstrap records the machine ID, the host keys, and the address and port at which SSH has
+// arrived. A shim that starts is a clone only if the ID or the keys have changed, that address is
+// gone, and an SSH server answers there. Each of these alone also happens to a host that was
+// restored, moved or renumbered.
 // A clone stays one until `bootstrap` confirms the machine, even if the original is switched off.
 #pragma once
 
@@ -26,7 +27,7 @@ bool isNewMachine(const std::string& root);
 bool mayBeCopy(const std::string& root);
 
 // Call it before the first supervisor starts. It records a clone, and may block for a minute if the
-// machine ID has changed.
+// machine ID or the host keys have changed.
 bool detectClone(const std::string& root);
 bool isKnownClone(const std::string& root);
 // Why the shim of a clone starts nothing, with the ways forward.
