@@ -291,9 +291,15 @@ class Renderer {
     return stored;
   }
 
+  std::string renderText(const std::string& text, const Location& where) {
+    return renderTemplate(text, where, scope_, problems_,
+                          input_.manifest->defaults < Defaults::kCurrent ? SectionLines::kAsUpTo0_12
+                                                                         : SectionLines::kRemoved);
+  }
+
   // An argument, or the value of an environment variable whose "NAME=" takes `prefix` bytes.
   std::string argument(const TemplateText& text, size_t prefix = 0) {
-    std::string value = renderTemplate(text.text, text.where, scope_, problems_);
+    std::string value = renderText(text.text, text.where);
     if (prefix + value.size() > kMaxArgumentBytes)
       problems_.add(text.where,
                     fmt::format("this value takes {} bytes, and Linux limits an argument or an "
@@ -339,7 +345,7 @@ class Renderer {
     const Template& source = found->second;
     files.push_back({file.path, file.mode,
                      file.verbatim ? source.text
-                                   : renderTemplate(source.text, source.where, scope_, problems_)});
+                                   : renderText(source.text, source.where)});
   }
 
   const RenderInput& input_;

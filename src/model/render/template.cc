@@ -3,6 +3,7 @@
 // context finds the tag again by it.
 #include "model/render/template.h"
 
+#include <algorithm>
 #include <kainjow/mustache.hpp>
 
 #include <charconv>
@@ -120,6 +121,8 @@ struct TooLong {};
 
 constexpr size_t kCostOfTag = 64;  // of the budget, so that time is bounded with the size
 constexpr size_t kMaxReports = 100;
+// Line ends reach the library as this variable, which keeps it from removing lines by its own rules.
+constexpr std::string_view kLineEndName = "n";
 
 // Looks names up in TemplateValues; the library holds data that only mirror them.
 class Context final : public mustache::basic_context<std::string> {
@@ -137,6 +140,7 @@ class Context final : public mustache::basic_context<std::string> {
   void pop() override { stack_.pop_back(); }
 
   const mustache::data* get(const std::string& name) const override {
+    if (name == kLineEndName) return &line_end_;
     size_t index = 0;
     std::from_chars(name.data() + 1, name.data() + name.size(), index);
     const Tag& tag = tags_.at(index);
@@ -212,6 +216,7 @@ class Context final : public mustache::basic_context<std::string> {
 
   const mustache::data true_{true};
   const mustache::data false_{false};
+  const mustache::data line_end_{std::string("\n")};
   const std::vector<Tag>& tags_;
   Problems& problems_;
   ValueStack stack_;
@@ -242,16 +247,31 @@ char signOf(TagKind kind) {
 
 bool isBlank(char c) { return c == ' ' || c == '\t' || c == '\r'; }
 
-// A comment alone on its line takes the line with it, which the library does not do.
-void widenToLine(std::string_view text, size_t least, size_t& begin, size_t& end) {
-  size_t first = begin, last = end;
-  while (first > least && isBlank(text[first - 1])) --first;
-  while (last < text.size() && isBlank(text[last])) ++last;
-  const bool at_start = first == 0 || text[first - 1] == '\n';
-  const bool at_end = last == text.size() || text[last] == '\n';
-  if (!at_start || !at_end) return;
-  begin = first;
-  end = std::min(last + 1, text.size());
+// The text before each tag, and after the last one. A line that has only blanks and tags that print
+// nothing loses its blanks and its end.
+std::vector<std::string_view> textsAround(std::string_view text, const std::vector<Tag>& tags,
+                                          SectionLines lines) {
+  std::vector<std::string_view> texts;
+  for (size_t i = 0, done = 0; i <= tags.size(); done = i < tags.size() ? tags[i].end : 0, ++i)
+    texts.push_back(text.substr(done, (i < tags.size() ? tags[i].begin : text.size()) - done));
+  const auto is_silent = [&](size_t i) {
+    return tags[i].kind == TagKind::kComment ||
+           (lines == SectionLines::kRemoved && tags[i].kind != TagKind::kVariable);
+  };
+  for (size_t first = 0, last = 0; first < tags.size(); first = ++last) {
+    if (!is_silent(first)) continue;
+    while (lines == SectionLines::kRemoved && last + 1 < tags.size() && is_silent(last + 1) &&
+           std::ranges::all_of(texts[last + 1], isBlank))
+      ++last;
+    size_t begin = tags[first].begin, end = tags[last].end;
+    while (begin > 0 && isBlank(text[begin - 1])) --begin;
+    while (end < text.size() && isBlank(text[end])) ++end;
+    if ((begin > 0 && text[begin - 1] != '\n') || (end < text.size() && text[end] != '\n')) continue;
+    texts[first].remove_suffix(tags[first].begin - begin);
+    for (size_t i = first + 1; i <= last; ++i) texts[i] = {};
+    texts[last + 1].remove_prefix(std::min(end + 1, text.size()) - tags[last].end);
+  }
+  return texts;
 }
 
 // The library is given delimiters that no template contains, so that it passes a literal {{ on.
@@ -260,32 +280,29 @@ constexpr char kEngineCloser = '\x02';
 
 // The text with each tag named by its number, a closing tag by that of its section, and without
 // comments.
-std::string withNumbers(std::string_view text, const std::vector<Tag>& tags) {
+std::string withNumbers(std::string_view text, const std::vector<Tag>& tags, SectionLines lines) {
   std::string numbered = fmt::format("{{{{={} {}=}}}}", kEngineOpener, kEngineCloser);
-  size_t done = 0;
-  for (size_t i = 0; i < tags.size(); ++i) {
-    size_t begin = tags[i].begin, end = tags[i].end;
-    const bool comment = tags[i].kind == TagKind::kComment;
-    if (comment) widenToLine(text, done, begin, end);
+  const bool hides_line_ends =
+      lines == SectionLines::kRemoved && std::ranges::contains(tags, TagKind::kClose, &Tag::kind);
+  const std::string line_end = fmt::format("{}&{}{}", kEngineOpener, kLineEndName, kEngineCloser);
+  const std::vector<std::string_view> texts = textsAround(text, tags, lines);
+  for (size_t i = 0; i < texts.size(); ++i) {
+    for (const char c : texts[i]) c == '\n' && hides_line_ends ? numbered += line_end : numbered += c;
+    if (i == tags.size() || tags[i].kind == TagKind::kComment) continue;
     const size_t number = tags[i].kind == TagKind::kClose ? tags[i].partner : i;
-    numbered += text.substr(done, begin - done);
-    if (!comment)
-      numbered +=
-          fmt::format("{}{}t{}{}", kEngineOpener, signOf(tags[i].kind), number, kEngineCloser);
-    done = end;
+    numbered += fmt::format("{}{}t{}{}", kEngineOpener, signOf(tags[i].kind), number, kEngineCloser);
   }
-  numbered += text.substr(done);
   return numbered;
 }
 
 std::string renderTags(std::string_view text, const Location& where, const std::vector<Tag>& tags,
-                       const TemplateContext& scope, Problems& problems) {
+                       const TemplateContext& scope, Problems& problems, SectionLines lines) {
   if (text.find(kEngineOpener) != std::string_view::npos) {
     problems.add(where, "the template contains the control character 0x01", "remove it");
     return {};
   }
   try {
-    mustache::mustache engine(withNumbers(text, tags));
+    mustache::mustache engine(withNumbers(text, tags, lines));
     engine.set_custom_escape([](const std::string& plain) { return plain; });
     Context context(tags, scope, problems);
     std::string rendered = engine.render(context);
@@ -310,10 +327,11 @@ const TemplateValue* insideOf(const TemplateValue* value, const ValueStack& stac
 }  // namespace
 
 std::string renderTemplate(std::string_view text, const Location& where,
-                           const TemplateContext& context, Problems& problems) {
+                           const TemplateContext& context, Problems& problems,
+                           SectionLines lines) {
   Problems syntax;
   const std::vector<Tag> tags = scanTags(text, where, syntax);
-  if (syntax.empty()) return renderTags(text, where, tags, context, problems);
+  if (syntax.empty()) return renderTags(text, where, tags, context, problems, lines);
   for (Problem& problem : syntax.sorted())
     problems.add(std::move(problem.where), std::move(problem.message), std::move(problem.hint));
   return {};

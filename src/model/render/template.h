@@ -45,6 +45,12 @@ class TemplateValue {
 // The names in scope: an object.
 using TemplateContext = TemplateValue;
 
+// What becomes of the lines on which a section's tags stand alone.
+enum class SectionLines {
+  kRemoved,      // as the Mustache specification says
+  kAsUpTo0_12,   // a section that is not shown leaves an empty line
+};
+
 // Renders `text`. Tags: {{name}}, {{{name}}}, {{&name}} (all print as is), {{name | FILTER}},
 // {{#name}}…{{/name}},
 // {{^name}}…{{/name}}, {{.}}, {{! comment}}, {{=<% %>=}} (sets other delimiters); a line with
@@ -55,7 +61,8 @@ using TemplateContext = TemplateValue;
 // problem's place is counted inside the text when `where` is a whole file (line 0), else it is
 // `where`. What is returned is of use only when `problems` did not grow.
 std::string renderTemplate(std::string_view text, const Location& where,
-                           const TemplateContext& context, Problems& problems);
+                           const TemplateContext& context, Problems& problems,
+                           SectionLines lines = SectionLines::kRemoved);
 
 inline constexpr size_t kMaxRendered = 64u << 20;
 
