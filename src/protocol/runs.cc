@@ -18,6 +18,7 @@ CCTL_DESCRIBE(RunRequest) {
   v("id", m.id), v("spec", m.spec), v("argv", m.argv), v.maybe("timeout", m.timeout);
   v.maybe("detached", m.detached), v("caller", m.caller);
   v.maybe("input", m.input), v.maybe("terminal", m.terminal), v.maybe("inside", m.inside);
+  v.maybe("watches_input", m.watches_input);
 }
 CCTL_DESCRIBE(RunInputRequest) { v("service", m.service), v("id", m.id); }
 CCTL_DESCRIBE(RunResizeRequest) { v("service", m.service), v("id", m.id), v("size", m.size); }
@@ -26,7 +27,7 @@ CCTL_DESCRIBE(JobRunReply) { v("started", m.started); }
 CCTL_DESCRIBE(RunAwaitRequest) { v("service", m.service), v("id", m.id); }
 CCTL_DESCRIBE(RunResult) {
   v("end", m.end), v("exit_status", m.exit_status), v.maybe("signal", m.signal);
-  v("took", m.took), v.maybe("last_lines", m.last_lines);
+  v("took", m.took), v.maybe("last_lines", m.last_lines), v.maybe("tried_input", m.tried_input);
 }
 
 CCTL_DEFINE_REQUEST(RunRequest, "run")

@@ -48,6 +48,7 @@ struct RunRequest {
   // The command joins the running process of `spec.generation`, and has that generation's settings
   // and files. `spec` then only names it.
   bool inside = false;
+  bool watches_input = false;  // without `input`: the result says whether the command tried to read
 };
 
 // Sends a run its input, in data frames. Each empty item from the shim allows kRunInputCredit more
@@ -91,6 +92,7 @@ struct RunResult {
   int signal = 0;       // for kSignaled
   Millis took{0};
   std::vector<std::string> last_lines;  // of a detached run, oldest first, at most 50
+  bool tried_input = false;             // see RunRequest::watches_input
 
   bool succeeded() const { return end == RunEnd::kExited && exit_status == 0; }
 };

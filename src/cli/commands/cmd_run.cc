@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include <CLI/CLI.hpp>
+#include <cstdlib>
 #include <nlohmann/json.hpp>
 
 #include "base/typed_time.h"
@@ -60,11 +61,19 @@ bool isInputUnreadFile() {
          ::lseek(STDIN_FILENO, 0, SEEK_CUR) == 0;
 }
 
-// A file that is appended to is a log, and no dump.
-bool isOutputSaved() {
+bool isPipe(int fd) {
   struct stat info{};
-  return ::fstat(STDOUT_FILENO, &info) == 0 && S_ISREG(info.st_mode) &&
-         (::fcntl(STDOUT_FILENO, F_GETFL) & O_APPEND) == 0;
+  return ::fstat(fd, &info) == 0 && (S_ISFIFO(info.st_mode) || S_ISSOCK(info.st_mode));
+}
+
+// Output that is a terminal, is appended, or is also the standard error is read by people. All
+// other output may be a dump.
+bool isOutputLog() {
+  struct stat out{}, err{};
+  return ::fstat(STDOUT_FILENO, &out) != 0 || S_ISCHR(out.st_mode) ||
+         (::fcntl(STDOUT_FILENO, F_GETFL) & O_APPEND) != 0 ||
+         (::fstat(STDERR_FILENO, &err) == 0 && out.st_dev == err.st_dev &&
+          out.st_ino == err.st_ino);
 }
 
 // Null if the command gets none.
@@ -74,18 +83,23 @@ Result<std::unique_ptr<ops::RunInput>> openInput(Context& context, const OneOffO
   return options.forwards_stdin || isInputUnreadFile() ? pipedInput() : nullptr;
 }
 
-// A slow writer may not have begun when the command starts, so this is checked again at its end.
-Result<ops::RunCommandOutcome> runWatchingInput(Context& context,
-                                                const ops::RunCommandRequest& request) {
-  CCTL_TRY(ops::Operation * operation, context.operation());
-  const auto warn = [&] {
-    if (request.input == nullptr && isInputWaiting())
-      operation->warnOnce("", "the command does not get the standard input; pass it with --stdin");
-  };
-  warn();
-  auto outcome = ops::runCommand(*operation, request);
-  warn();
-  return outcome;
+// kFailed if the command has succeeded, but has not had its input or has lost bytes of its output.
+// A CI job's output is a pipe although it is a log, so there the warning of the masking must do.
+Result<void> checkStreams(ops::Operation& operation, const ops::RunCommandOutcome& outcome,
+                          bool is_json) {
+  if (outcome.result->tried_input && isInputWaiting()) {
+    const char* text = "tried to read its standard input, and got none; pass that with --stdin";
+    if (isPipe(STDIN_FILENO) && outcome.result->succeeded())
+      return fail(Code::kFailed, "the command has succeeded, but it {}", text);
+    operation.warnOnce("", fmt::format("the command {}", text));
+  }
+  const bool is_ci_job = !operation.identity.ci_job.empty() || std::getenv("CI") != nullptr;
+  if (outcome.result->succeeded() && outcome.masked_stdout && !is_json && !isOutputLog() &&
+      !(is_ci_job && isPipe(STDOUT_FILENO)))
+    return fail(Code::kFailed,
+                "the command has succeeded, but its output lacks the secrets in it; to pass those "
+                "on too, run it with --stdin");
+  return {};
 }
 
 Result<int> runOneOffCommand(Context& context, const OneOffOptions& options) {
@@ -94,7 +108,8 @@ Result<int> runOneOffCommand(Context& context, const OneOffOptions& options) {
   request.input = input.get();
   const bool is_raw = options.tty || options.forwards_stdin;
   request.masks_secrets = !is_raw || context.json();
-  const bool is_saved = isOutputSaved();
+  request.watches_input = input == nullptr && ::isatty(STDIN_FILENO) == 0;
+  const bool is_saved = !isOutputLog();
   std::string out, err;
   request.on_output = [&](char stream, std::string_view bytes) {
     if (context.json()) {
@@ -111,20 +126,21 @@ Result<int> runOneOffCommand(Context& context, const OneOffOptions& options) {
       if (isResultLost()) context.cancel().cancel();
     }
   };
-  CCTL_TRY(const ops::RunCommandOutcome outcome, runWatchingInput(context, request));
+  CCTL_TRY(ops::Operation * operation, context.operation());
+  const Result<ops::RunCommandOutcome> ran = ops::runCommand(*operation, request);
+  // The file may be the input of the script that runs this command.
+  if (input != nullptr && !is_raw) ::lseek(STDIN_FILENO, 0, SEEK_SET);
+  CCTL_TRY(const ops::RunCommandOutcome outcome, ran);
   if (!outcome.result) {
     context.printDryRun(fmt::format("run {} {} {} on {}: {}", request.inside ? "inside" : "with",
                                     request.service, outcome.version, outcome.host,
                                     fmt::join(request.command, " ")));
     return kExitOk;
   }
+  CCTL_CHECK(checkStreams(*operation, outcome, context.json()));
   const protocol::RunResult& result = *outcome.result;
   const int exit_code = result.succeeded() ? kExitOk : kExitFailed;
   if (!context.json()) {
-    if (result.succeeded() && outcome.masked_stdout && is_saved)
-      return fail(Code::kFailed,
-                  "the command has succeeded, but the file lacks the secrets in its output; to "
-                  "save those too, run it with --stdin");
     if (result.succeeded()) return exit_code;
     return fail(Code::kFailed, "the command failed on {}: {}", outcome.host,
                 ops::runEndText(result));

@@ -132,6 +132,7 @@ Result<protocol::RunResult> runMasked(Operation& operation, const RunCommandRequ
                            request.timeout,       false,          operation.caller(0)};
   run.inside = request.inside;
   run.input = request.input != nullptr;
+  run.watches_input = request.watches_input;
   if (run.input) run.terminal = request.input->terminal();
   auto result = runOneOff(operation, outcome.host, run,
                           request.masks_secrets ? mask_output : request.on_output, request.input);

@@ -20,6 +20,7 @@ struct RunCommandRequest {
   OnRunOutput on_output{};
   bool masks_secrets = true;  // in the output
   RunInput* input = nullptr;
+  bool watches_input = false;  // see protocol::RunRequest
   bool inside = false;         // of a running instance, instead of beside it
   std::optional<int> index{};  // with `inside`; nullopt: the primary, or the first that runs
 };

@@ -18,6 +18,7 @@
 #include "model/core/schedule.h"
 #include "shim/decide/guest_rules.h"
 #include "shim/launch/keeper.h"
+#include "shim/os/programs.h"
 #include "shim/prepare/host_plans.h"
 #include "shim/releases/generation_files.h"
 #include "shim/runs/in_progress.h"
@@ -84,6 +85,14 @@ Result<Fd> createResultFile(const std::string& dir) {
   return file;
 }
 
+Result<Fd> openWatchedInput() {
+  CCTL_TRY(const Fd file, makeInputFile(""));
+  const std::array<timespec, 2> never_read{{{0, 0}, {0, UTIME_OMIT}}};
+  if (::fchmod(file.get(), 0444) != 0 || ::futimens(file.get(), never_read.data()) != 0)
+    return failErrno(errno, "cannot prepare the command's input");
+  return openFile(fmt::format("/proc/self/fd/{}", file.get()), O_RDONLY);
+}
+
 protocol::GenerationSpec specOfRun(const protocol::RunRequest& request, const std::string& root,
                                    const std::string& dir) {
   protocol::GenerationSpec spec = request.spec;
@@ -117,6 +126,9 @@ std::optional<protocol::RunResult> RunHandle::outcome() const {
       protocol::decodeReply<protocol::RunResult>(readRange(result, 0, kResultSpace))
           .value_or(protocol::RunResult());
   if (detached()) ended.last_lines = lastOutputLines(out);
+  struct stat info{};
+  ended.tried_input =
+      watched_input && ::fstat(watched_input.get(), &info) == 0 && info.st_atime != 0;
   return ended;
 }
 
@@ -198,6 +210,7 @@ Result<RunHandle> Runs::launch(const protocol::RunRequest& request, const Prepar
   PipeEnds out;
   PipeEnds err;
   InputEnds input;
+  Fd watched_input;
   KeeperFiles given;
   KeeperSettings settings{request.timeout, spec.stop_grace, request.detached};
   if (request.detached) {
@@ -215,8 +228,10 @@ Result<RunHandle> Runs::launch(const protocol::RunRequest& request, const Prepar
     CCTL_TRY(err, makePipe());
     if (request.input) {
       CCTL_TRY(input, openInputPipe(plan.user));
+    } else if (request.watches_input) {
+      CCTL_TRY(watched_input, openWatchedInput());
     }
-    given.input_read = input.command.get();
+    given.input_read = watched_input ? watched_input.get() : input.command.get();
     given.input_write = input.shim.get();
   }
   given.out = out.write.get();
@@ -233,8 +248,8 @@ Result<RunHandle> Runs::launch(const protocol::RunRequest& request, const Prepar
   CCTL_TRY(Spawned keeper, startKeeper(host_.launcher(), std::move(plan), settings, given));
   keepers_.remove_if([](const Child& child) { return child.pid() == 0; });
   keepers_.emplace_back(host_.loop, keeper.pid, std::move(keeper.pidfd));
-  return RunHandle{std::move(result), std::move(out.read), std::move(err.read),
-                   std::move(lifeline.write), std::move(input.shim)};
+  return RunHandle{std::move(result),         std::move(out.read),   std::move(err.read),
+                   std::move(lifeline.write), std::move(input.shim), std::move(watched_input)};
 }
 
 // Polls while runs are in progress, because their keepers may be children of an earlier supervisor.

@@ -19,10 +19,11 @@ namespace cctl::shim {
 // A client's access to a run. It stays valid after the run's directory is removed.
 struct RunHandle {
   Fd result;
-  Fd out;       // the output file of a detached run, or else a non-blocking pipe or terminal
-  Fd err;       // a non-blocking pipe, unless the run is detached or has a terminal
-  Fd lifeline;  // closing it ends a run that is not detached
-  Fd input{};   // a non-blocking pipe or terminal, if the run takes input
+  Fd out;              // the output file of a detached run, or else a non-blocking pipe or terminal
+  Fd err;              // a non-blocking pipe, unless the run is detached or has a terminal
+  Fd lifeline;         // closing it ends a run that is not detached
+  Fd input{};          // a non-blocking pipe or terminal, if the run takes input
+  Fd watched_input{};  // an empty file, whose access time shows an attempt to read it
 
   bool detached() const { return !err && !input; }
   void endInput();
