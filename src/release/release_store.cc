@@ -15,6 +15,7 @@
 #include "base/file.h"
 #include "model/core/host_paths.h"
 #include "model/core/image_layout.h"
+#include "model/core/private_paths.h"
 #include "model/core/release_tree.h"
 #include "release/needs.h"
 #include "release/release_json.h"
@@ -203,7 +204,19 @@ Result<void> syncIncoming(const std::string& incoming, const std::vector<FileEnt
   return syncDir(incoming);
 }
 
+// A store that a team shares stays readable for its group.
+Result<void> closePrivateFiles(const std::string& files, const ReleaseInfo& release) {
+  if (imageArchitectureOf(release.files) != nullptr) return {};
+  for (const FileEntry& file : release.files)
+    if (const std::string path = paths::join(files, file.path);
+        !file.isLink() && isPrivatePath(release.private_paths, file.path) &&
+        ::chmod(path.c_str(), file.mode & ~mode_t{S_IRWXO}) != 0)
+      return failErrno(errno, path);
+  return {};
+}
+
 Result<void> writeIncoming(const std::string& incoming, const ReleaseInfo& release) {
+  CCTL_CHECK(closePrivateFiles(paths::join(incoming, kFiles), release));
   CCTL_CHECK(
       replaceFile(paths::join(incoming, paths::kSumsFile), ReleaseStore::sums(release), 0444));
   CCTL_CHECK(replaceFile(paths::join(incoming, kReleaseJsonFile), releaseToJson(release), 0444));

@@ -14,6 +14,7 @@
 #include "cli/processes.h"
 #include "cli/repository/commit_build.h"
 #include "model/config/defaults.h"
+#include "model/core/private_paths.h"
 #include "ops/artifacts/preflight.h"
 #include "ops/artifacts/release_source.h"
 #include "ops/artifacts/source_commit.h"
@@ -182,9 +183,14 @@ std::string showText(const release::ReleaseStore& store, const ReleaseInfo& info
     for (const std::string& library : needs->libraries) text += ", " + library;
     text += info.isStatic() ? ", static\n" : "\n";
   }
+  if (!info.private_paths.empty())
+    text += fmt::format("  private {}\n", describePrivatePaths(info.private_paths));
+  const auto mode_of = [&](const FileEntry& file) {
+    return isPrivatePath(info.private_paths, file.path) ? file.mode & ~07U : file.mode;
+  };
   for (const FileEntry& file : info.files)
     text += file.isLink() ? fmt::format("  {} -> {}\n", file.path, file.link_target)
-                          : fmt::format("  {:04o} {:>10}  {}  {}\n", file.mode, file.size,
+                          : fmt::format("  {:04o} {:>10}  {}  {}\n", mode_of(file), file.size,
                                         file.sha256.substr(0, 16), file.path);
   return text;
 }

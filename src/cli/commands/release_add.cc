@@ -13,6 +13,7 @@
 #include "cli/commands/release_secrets.h"
 #include "cli/format/report.h"
 #include "http/download.h"
+#include "model/core/private_paths.h"
 #include "ops/artifacts/source_commit.h"
 #include "ops/checkout/git.h"
 #include "release/needs.h"
@@ -155,6 +156,8 @@ Result<release::AddOutcome> addRelease(Context& context, const release::ReleaseS
   if (commit && !options.is_built && !dry_run && !added->already)
     CCTL_CHECK(ops::writeSourceCommit(store, added->release, *commit));
   added->warnings.insert(added->warnings.end(), warnings.begin(), warnings.end());
+  if (!added->release.private_paths.empty())
+    added->warnings.push_back(describePrivatePaths(added->release.private_paths));
   // Every commit of a Python or Node application would get it.
   if (options.is_built) std::erase(added->warnings, release::kNoExecutableWarning);
   for (const std::string& warning : added->warnings) context.progress().warning("", warning);

@@ -17,6 +17,9 @@ inline bool isDotenvName(std::string_view path) {
          std::ranges::none_of(kSamples, [&](const char* end) { return name.ends_with(end); });
 }
 
+// Says what the marks of a release mean; empty if it has none.
+std::string describePrivatePaths(const std::vector<std::string>& marked);
+
 // `marked` has the sorted paths of private files and directories. Some files need no mark, because
 // their name suffices.
 inline bool isPrivatePath(const std::vector<std::string>& marked, std::string_view path) {
