@@ -34,7 +34,8 @@ Result<TokenSession> askTokenSession(Context& context) {
   try {
     return TokenSession{.cluster = answer->at("cluster").get<std::string>(),
                         .services = answer->value("services", std::set<std::string>()),
-                        .settings = answer->value("settings", false)};
+                        .settings = answer->value("settings", false),
+                        .name = answer->value("name", "")};
   } catch (const Json::exception& error) {
     return fail(Code::kError, "the master's answer is invalid: {}", jsonProblem(error));
   }

@@ -11,6 +11,7 @@
 #include "cli/remote/remote_run.h"
 #include "cli/repository/build_preflight.h"
 #include "cli/repository/build_variables.h"
+#include "cli/repository/lost_commit.h"
 #include "ops/artifacts/source_commit.h"
 #include "ops/core/command_snapshot.h"
 #include "ops/state/history.h"
@@ -73,21 +74,6 @@ struct DeployedBeforeBuild {
   bool has_ingress = false;
   std::optional<ops::GitCommit> running{};
 };
-
-// A hotfix from somebody's branch would vanish in silence. A squashed merge of it looks the same,
-// so this is no reason to refuse.
-void warnOfLostCommit(Context& context, const CommitBuild& build,
-                      const std::function<std::optional<ops::GitCommit>()>& find_running) {
-  if (!isFullClone(build.tree, context.cancel())) return;
-  if (const auto running = find_running();
-      running && !descendsFrom(build.tree, running->id, context.cancel()))
-    context.progress().warning(
-        build.application.str(),
-        fmt::format("this checkout lacks the running commit {}{}; to keep its changes, merge it "
-                    "and deploy again",
-                    running->text(),
-                    running->subject.empty() ? "" : " (" + running->subject + ")"));
-}
 
 // Reads the registry once, and refuses to replace another application.
 Result<DeployedBeforeBuild> checkRegistryBeforeBuild(ops::Operation& operation,
@@ -200,7 +186,9 @@ Result<int> deployCommit(Context& context, const CommitBuild& build, ops::Deploy
   request.orders_certificates = usesIngress(operation->inventory(), request.service);
   if (!context.globals().has_lock_wait) request.lock_wait = kOtherJobTime;
   CCTL_TRY(const DeployedBeforeBuild before, checkRegistryBeforeBuild(*operation, build));
-  warnOfLostCommit(context, build, [&] { return before.running; });
+  CCTL_CHECK(checkRunningCommitStays(context, build, before.running, [&] {
+    return readDeployers(*operation, operation->inventory().processesOf(build.application).front());
+  }));
   const std::string& known = before.digest;
   if (known.empty()) warnOfBuildVariables(context, build);
   if (known.empty() && !build.isStored()) {
@@ -228,8 +216,10 @@ Result<int> deployCommitThroughMaster(Context& context, const CommitBuild& build
   if (!context.globals().has_lock_wait) remote.call.lock_wait = formatDuration(kOtherJobTime);
   const auto ask = [&] { return digestInCluster(context, remote.masters, service, build.version); };
   CCTL_TRY(std::string known, ask());
-  warnOfLostCommit(context, build,
-                   [&] { return runningCommitInCluster(context, remote.masters, service); });
+  CCTL_CHECK(checkRunningCommitStays(
+      context, build, runningCommitInCluster(context, remote.masters, service), [&] {
+        return askForDeployers(context, remote.masters, inventory->processesOf(service).front());
+      }));
   if (known.empty()) warnOfBuildVariables(context, build);
   if (known.empty() && !build.isStored()) {
     CCTL_CHECK(buildForDeploy(context, build));

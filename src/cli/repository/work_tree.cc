@@ -141,6 +141,12 @@ bool descendsFrom(const WorkTree& tree, const std::string& commit, const CancelT
       .has_value();
 }
 
+bool isAncestorOf(const WorkTree& tree, const std::string& commit, const CancelToken& cancel) {
+  return Repository{tree.top, cancel}
+      .git({"merge-base", "--is-ancestor", tree.head.id, commit})
+      .has_value();
+}
+
 // `git archive` would drop submodules, and files with the attribute export-ignore.
 Result<void> exportCommit(const WorkTree& tree, const fs::path& target, const CancelToken& cancel) {
   if (!cctl::exists((tree.top / ".git").string()))

@@ -39,6 +39,8 @@ bool isSameProject(const std::filesystem::path& one, const std::filesystem::path
 bool isFullClone(const WorkTree& tree, const CancelToken& cancel);
 // Whether its head is this commit, or has it in its history.
 bool descendsFrom(const WorkTree& tree, const std::string& commit, const CancelToken& cancel);
+// Whether git shows that this commit descends from its head.
+bool isAncestorOf(const WorkTree& tree, const std::string& commit, const CancelToken& cancel);
 // False for a shallow clone, which cannot know.
 bool lacksCommit(const WorkTree& tree, const std::string& commit, const CancelToken& cancel);
 
