@@ -244,7 +244,11 @@ std::string dependantsText(const std::vector<ops::DependantChange>& dependants) 
     if (change.action != OnChange::kNone)
       text += change.action == OnChange::kRestart ? ", and it restarts" : ", and it is reloaded";
     if (names.size() > change.batch) text += fmt::format(", {} at a time", change.batch);
-    if (most > 1) text += fmt::format("; {} times, once for each change", most);
+    if (change.most_restarts > names.size())
+      text += fmt::format("; up to {} restarts, which `reload`, `connect` or `on_change: none` avoids",
+                          change.most_restarts);
+    else if (most > 1)
+      text += fmt::format("; {} times, once for each change", most);
     text += "\n";
   }
   return text;
@@ -277,6 +281,7 @@ Json dependantsJson(const std::vector<ops::DependantChange>& dependants) {
     list.push_back({{"service", change.service.str()},
                     {"on_change", onChangeName(change.action)},
                     {"batch", change.batch},
+                    {"most_restarts", change.most_restarts},
                     {"instances", instances}});
   }
   return list;

@@ -9,9 +9,10 @@
 namespace cctl::ops {
 namespace {
 
-// The graph of dependencies has no cycles.
+// `starts` is the number of the service's new processes. The graph of dependencies has no cycles.
 Result<void> predictFor(Operation& operation, const ServiceName& service,
-                        const EndpointStages& stages, std::vector<DependantChange>& all,
+                        const EndpointStages& stages, size_t starts,
+                        std::vector<DependantChange>& all,
                         const std::set<InstanceId>& stopped_first) {
   if (stages.empty()) return {};
   CCTL_TRY(const ServiceMap* services, servicesAsDeployed(operation));
@@ -35,10 +36,13 @@ Result<void> predictFor(Operation& operation, const ServiceName& service,
       else if (*counts[i] > 0)
         (is_stopped ? stopped : running).instances[id] = *counts[i];
     }
+    if (action == OnChange::kRestart)
+      for (const auto& [id, count] : running.instances)
+        running.most_restarts += std::max(count, starts);
     if (!running.instances.empty()) addForeseen({running}, all);
     if (action == OnChange::kRestart)
-      CCTL_CHECK(
-          predictFor(operation, name, stagesOfRestart(snapshot, running), all, stopped_first));
+      CCTL_CHECK(predictFor(operation, name, stagesOfRestart(snapshot, running),
+                            running.most_restarts, all, stopped_first));
     if (!stopped.instances.empty()) addForeseen({stopped}, all);
   }
   return {};
@@ -49,8 +53,8 @@ Result<void> predictFor(Operation& operation, const ServiceName& service,
 Result<void> predictDependents(Operation& operation, const Planned& planned,
                                std::vector<DependantChange>& all,
                                const std::set<InstanceId>& stopped_first) {
-  return predictFor(operation, planned.intent.service(), predictEndpoints(planned), all,
-                    stopped_first);
+  return predictFor(operation, planned.intent.service(), predictEndpoints(planned),
+                    itemsOf<StartStep>(planned.plan).size(), all, stopped_first);
 }
 
 Result<void> predictDowntime(Operation& operation, const Planned& planned, Downtime& all) {

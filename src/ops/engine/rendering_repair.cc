@@ -54,6 +54,21 @@ void warnOfEmptyLists(const Execution& run, const std::vector<StaleInstance>& re
                       needed));
 }
 
+// An instance in a crash loop is ready for a moment after each start.
+bool wasDown(const protocol::InstanceStatus& status) {
+  return status.crash_loop || status.keepsFailing() ||
+         status.state == protocol::InstanceState::kBackoff ||
+         status.state == protocol::InstanceState::kStopped;
+}
+
+// It was down before this change, and its shim's next attempt reads the new files.
+bool restartsByItself(const Snapshot& snapshot, const FollowProgress& progress,
+                      const StaleInstance& one) {
+  return progress.down_before.contains(one.id) && !one.is_lost &&
+         !snapshot.desired.refused_by.contains(one.id.index) &&
+         snapshot.current(one.host, one.id.index)->state == protocol::InstanceState::kBackoff;
+}
+
 }  // namespace
 
 FollowProgress beginFollowing(const Execution& run, const Snapshot& snapshot) {
@@ -61,6 +76,11 @@ FollowProgress beginFollowing(const Execution& run, const Snapshot& snapshot) {
   const OnChange action = renderings.reaction.action;
   const Why why = renderings.reaction.why;
   FollowProgress progress{.cleared = renderings.accepting};
+  if (why == Why::kProposed)
+    for (const Placed& one : followersOf(snapshot))
+      if (const protocol::InstanceStatus* status = snapshot.current(one.host, one.instance.index);
+          status != nullptr && wasDown(*status))
+        progress.down_before.insert(one.instance);
   std::vector<StaleInstance> stopped;
   std::vector<StaleInstance> only_files;
   for (const StaleInstance& one : renderings.stale) {
@@ -68,7 +88,10 @@ FollowProgress beginFollowing(const Execution& run, const Snapshot& snapshot) {
     if (staysStopped(snapshot, one.place()))
       stopped.push_back(one);
     else if (!renderings.is_postponed)
-      (action == OnChange::kNone || one.needs_only_files ? only_files : progress.pending)
+      (action == OnChange::kNone || one.needs_only_files ||
+               restartsByItself(snapshot, progress, one)
+           ? only_files
+           : progress.pending)
           .push_back(one);
   }
   progress.result = runBatch(run, snapshot, OnChange::kNone, only_files, progress);
@@ -96,10 +119,10 @@ void followBatch(const Execution& run, const Snapshot& snapshot, FollowProgress&
   const bool is_single = rule.beginsWithOne() && !std::exchange(progress.has_begun, true);
   const auto batch = takeBatch(progress.pending, snapshot.desired,
                                is_single ? 1 : batchSize(snapshot, run.manifest(), rule, action));
-  Result<void> done =
-      why == Why::kRestored || run.operation.allows_degraded
-          ? Result<void>()
-          : checkOthersServe(snapshot, run.manifest(), action, batch, progress.down);
+  Result<void> done = why == Why::kRestored || run.operation.allows_degraded
+                          ? Result<void>()
+                          : checkOthersServe(snapshot, run.manifest(), action, batch, progress.down,
+                                             progress.down_before);
   if (done) done = runBatch(run, snapshot, action, batch, progress);
   for (const StaleInstance& one : batch)
     if (done && run.lease != nullptr) progress.cleared.insert(one.id.index);

@@ -63,8 +63,8 @@ Result<void> follow(const Execution& run, const ReconfigureStep& step, const Old
     (void)awaitSettled(run, one);
     CCTL_TRY(before, statusOf(run, one));
   }
-  const bool must_serve =
-      before.state == InstanceState::kReady || step.must_serve.contains(one.id.index);
+  const bool must_serve = (before.state == InstanceState::kReady && !before.crash_loop) ||
+                          step.must_serve.contains(one.id.index);
   const char* which = step.is_rollback ? "endpoints that are back" : "new endpoints";
   // It may keep failing because of the earlier endpoints.
   if (step.action != OnChange::kRestart && !before.keepsFailing()) {

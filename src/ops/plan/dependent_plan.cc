@@ -26,6 +26,7 @@ void addForeseen(const std::vector<DependantChange>& more, std::vector<Dependant
     if (same == all.end())
       same = all.insert(same, {change.service, change.action, change.batch, {}});
     for (const auto& [id, count] : change.instances) same->instances[id] += count;
+    same->most_restarts += change.most_restarts;
   }
 }
 
@@ -108,7 +109,8 @@ std::vector<StaleInstance> takeBatch(std::vector<StaleInstance>& pending, const 
 }
 
 Result<void> checkOthersServe(const Snapshot& snapshot, const Manifest& manifest, OnChange action,
-                              const std::vector<StaleInstance>& batch, std::set<InstanceId> down) {
+                              const std::vector<StaleInstance>& batch, std::set<InstanceId> down,
+                              const std::set<InstanceId>& down_before) {
   const std::vector<InstanceId> ids = instancesOf(batch);
   if (action == OnChange::kRestart) {
     down.clear();
@@ -117,6 +119,7 @@ Result<void> checkOthersServe(const Snapshot& snapshot, const Manifest& manifest
         down.insert(one.instance);
     for (const InstanceId& id : ids) down.erase(id);
   }
+  for (const InstanceId& id : down_before) down.erase(id);
   if (std::ranges::any_of(batch, &StaleInstance::is_lost)) return {};
   Dip dip{{}, findServing(snapshot, Serving::kLapsed), "for `on_change`, restarting"};
   for (const StaleInstance& one : batch) {

@@ -12,6 +12,8 @@ struct FollowProgress {
   std::vector<StaleInstance> pending{};
   std::set<InstanceId> behind{};  // still have their old files
   std::set<InstanceId> down{};
+  std::set<InstanceId>
+      down_before{};        // they veto no proposed change, and hold up no other instance
   std::set<int> cleared{};  // no longer refuse any endpoints
   std::set<int> refusing{};
   Result<void> result{};   // the failure to report, once the others have followed
@@ -25,6 +27,7 @@ struct DependantChange {
   size_t batch = 0;                        // instances at once
   std::map<InstanceId, size_t> instances;  // and how often each follows
   bool begins_with_one = false;            // see BatchRule
+  size_t most_restarts = 0;  // of all instances, if the new endpoints are published one by one
 };
 void addForeseen(const std::vector<DependantChange>& more, std::vector<DependantChange>& all);
 
@@ -55,7 +58,8 @@ std::vector<StaleInstance> takeBatch(std::vector<StaleInstance>& pending, const 
 [[nodiscard]] Result<void> checkOthersServe(const Snapshot& snapshot, const Manifest& manifest,
                                             OnChange action,
                                             const std::vector<StaleInstance>& batch,
-                                            std::set<InstanceId> down);
+                                            std::set<InstanceId> down,
+                                            const std::set<InstanceId>& down_before = {});
 // Instances that restart are withdrawn meanwhile, unless clients have nowhere else to go.
 Plan planReconfigure(const Snapshot& snapshot, const Upgrade& upgrade, const ReconfigureStep& step);
 // What its own dependents would see of such restarts.
