@@ -94,14 +94,14 @@ std::vector<Problem> renderProblems(const Inventory& inventory) {
   return problems;
 }
 
-// Only the cluster knows whether such a `run` is deployed already, and may stay.
+// Only the cluster knows whether such a command is deployed already, and may stay.
 std::vector<Problem> secretArgumentWarnings(const Inventory& inventory) {
   std::vector<Problem> warnings;
   for (const auto& [name, manifest] : inventory.services)
-    if (const std::string secret = findSecretInArguments(manifest); !secret.empty())
+    for (const auto& [command, what, secret] : findSecretsInArguments(manifest))
       warnings.push_back(
-          {manifest.run.front().where,
-           fmt::format("`run` has the secret {}, so a deploy refuses it if it is new or edited",
+          {command->front().where,
+           fmt::format("{} has the secret {}, so a deploy refuses it if it is new or edited", what,
                        secret),
            "pass it in `env` or in a config file"});
   return warnings;

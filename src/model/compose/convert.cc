@@ -14,6 +14,7 @@
 #include "model/core/schedule.h"
 #include "model/parse/flatten.h"
 #include "model/parse/reader.h"
+#include "model/render/shell_variables.h"
 
 namespace cctl::compose {
 namespace {
@@ -65,10 +66,6 @@ void addCommands(const Service& service, Secrets& secrets, Node& manifest) {
   if (!std::equal(entrypoint.begin(), entrypoint.end(), run.begin())) entrypoint.clear();
   run.erase(run.begin(), run.begin() + std::ssize(entrypoint));
   if (service.entrypoint) setMember(manifest, "entrypoint", listNode(service.where, entrypoint));
-  // Compose shows these secrets as arguments too, and the program takes them nowhere else.
-  for (std::string& word : run)
-    for (size_t at = 0; (at = word.find("{{secret.", at)) != std::string::npos;)
-      word.insert(at = word.find("}}", at), " | raw");
   if (!run.empty()) setMember(manifest, "run", listNode(service.where, run));
   if (!service.hook.empty())
     setMember(manifest, "hooks", "pre_deploy",
@@ -86,7 +83,8 @@ void addEnvironment(const Service& service, Secrets& secrets, Node& manifest) {
   Node::Map members;
   for (const auto& [name, value] : env)
     members.push_back(
-        {name, service.where, textNode(service.where, secrets.variable(name, value))});
+        {name, service.where,
+         textNode(service.where, withLiteralShellVariables(secrets.variable(name, value)))});
   if (!members.empty()) setMember(manifest, "env", Node(service.where, std::move(members)));
 }
 

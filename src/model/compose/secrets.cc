@@ -205,6 +205,10 @@ Words Secrets::command(const Words& words) {
       templates.push_back(replace("argument", context + marked, context.size()));
     option = word.starts_with('-') && name == word ? word : "";
   }
+  // Compose shows these secrets as arguments too, and the program takes them nowhere else.
+  for (std::string& word : templates)
+    for (size_t at = 0; (at = word.find("{{secret.", at)) != std::string::npos;)
+      word.insert(at = word.find("}}", at), " | raw");
   return templates;
 }
 

@@ -145,6 +145,7 @@ struct Inventory {
   std::map<ServiceName, Application> applications;
   std::map<std::string, Template> templates;
   bool is_partial = false;  // it lacks the services whose manifests have errors
+  std::vector<Problem> warnings;  // those of `validate`
 
   // Where views are written: any, or those that show this service. The ingress counts as a view of
   // each service that has a route.

@@ -26,6 +26,7 @@
 #include "model/place/placement.h"
 #include "model/render/member_uses.h"
 #include "model/render/shadowed.h"
+#include "model/render/shell_variables.h"
 
 namespace cctl {
 namespace {
@@ -88,16 +89,6 @@ void checkSecretVariables(const std::map<std::string, Location>& secrets,
       for (const std::string& text : texts) checkSecretLength(name, text, value->where(), problems);
     }
   }
-}
-
-// The NAME of the first ${NAME} or ${NAME:-default}; empty if there is none.
-std::string shellVariableIn(const std::string& text) {
-  for (size_t at = text.find("${"); at != std::string::npos; at = text.find("${", at + 2)) {
-    const size_t end = text.find_first_of(":}", at);
-    if (end == std::string::npos) break;
-    if (std::string name = text.substr(at + 2, end - at - 2); isEnvironmentName(name)) return name;
-  }
-  return {};
 }
 
 class ServiceChecker {
@@ -209,7 +200,7 @@ class ServiceChecker {
 
   void checkEnvironment() {
     for (const auto& [name, value] : manifest_.env)
-      if (const std::string variable = shellVariableIn(value.text); !variable.empty())
+      for (const auto& [variable, has_default] : shellVariablesIn(value.text))
         warnings_.add(
             value.where,
             fmt::format("env.{}: ${{{}}} is passed as it is, not expanded", name, variable),

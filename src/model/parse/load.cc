@@ -78,7 +78,7 @@ class Loader {
     std::sort(inventory_.files.begin(), inventory_.files.end());
     LoadedInventory loaded;
     loaded.problems = problems_.sorted();
-    loaded.warnings = warnings_.sorted();
+    loaded.warnings = inventory_.warnings = warnings_.sorted();
     if (loaded.problems.empty()) {
       inventory_.digest = digest();
       loaded.inventory = std::move(inventory_);

@@ -1,5 +1,6 @@
 #include "model/render/unsafe_secrets.h"
 
+#include "model/config/commands.h"
 #include "model/render/template_tags.h"
 
 namespace cctl {
@@ -11,6 +12,14 @@ std::string secretOf(const Tag& tag) {
   const bool prints_secret =
       tag.kind == TagKind::kVariable && parts.size() == 2 && parts[0] == "secret";
   return prints_secret && !tag.is_raw ? parts[1] : "";
+}
+
+std::string firstSecretIn(const std::vector<TemplateText>& command) {
+  Problems syntax;
+  for (const TemplateText& word : command)
+    for (const Tag& tag : scanTags(word.text, {}, syntax))
+      if (std::string secret = secretOf(tag); !secret.empty()) return secret;
+  return "";
 }
 
 bool isBetweenDoubleQuotes(std::string_view text, const Tag& tag) {
@@ -25,12 +34,13 @@ bool isBetweenDoubleQuotes(std::string_view text, const Tag& tag) {
 
 }  // namespace
 
-std::string findSecretInArguments(const Manifest& manifest) {
-  Problems syntax;
-  for (const TemplateText& word : manifest.run)
-    for (const Tag& tag : scanTags(word.text, {}, syntax))
-      if (std::string secret = secretOf(tag); !secret.empty()) return secret;
-  return "";
+std::vector<SecretInArguments> findSecretsInArguments(const Manifest& manifest) {
+  std::vector<SecretInArguments> found;
+  for (const std::vector<TemplateText>* command : commandsOf(manifest, DeployHooks::kInclude))
+    if (std::string secret = firstSecretIn(*command); !secret.empty())
+      found.push_back(
+          {command, command == &manifest.run ? "`run`" : "a check or a hook", std::move(secret)});
+  return found;
 }
 
 std::vector<BrokenTag> findBrokenTags(const Manifest& manifest,

@@ -11,8 +11,13 @@
 
 namespace cctl {
 
-// The first secret in `run` whose tag lacks `| raw`; empty if there is none.
-std::string findSecretInArguments(const Manifest& manifest);
+// A command of the manifest, such as `run`, a check or a hook, with a secret that lacks `| raw`.
+struct SecretInArguments {
+  const std::vector<TemplateText>* command = nullptr;
+  std::string what;    // "`run`", or "a check or a hook"
+  std::string secret;  // the first
+};
+std::vector<SecretInArguments> findSecretsInArguments(const Manifest& manifest);
 
 struct BrokenTag {
   std::string file;    // the template

@@ -4,7 +4,9 @@
 
 #include "model/config/master_service.h"
 #include "model/config/rollback_spec.h"
+#include "model/config/spec.h"
 #include "model/core/node_set.h"
+#include "model/core/private_paths.h"
 #include "model/render/links.h"
 #include "model/render/shadowed.h"
 #include "ops/advice/remedies.h"
@@ -49,6 +51,27 @@ void nothingIsShadowed(Check& c) {
   if (c.wanted.from_checkout)
     for (const Problem& one : findShadowedSettings(c.inventory(), c.manifest()))
       c.warn("", one.text());
+}
+
+// Only root can start workers of another user. With --from, adding the release has said it.
+void workersCanReadRelease(Check& c) {
+  if (c.wanted.release && !c.wanted.names_source && c.plan.deployed != c.wanted.version.str() &&
+      c.manifest().hostUser() == "root")
+    c.warnIfAny(describePrivatePaths(c.wanted.release->info.private_paths));
+}
+
+// The warnings of `validate` about a manifest that is new or edited, and about its templates.
+void editsAreSound(Check& c) {
+  const Desired& desired = c.planned().snapshot.desired;
+  if (!c.wanted.from_checkout || c.cluster.in_master ||
+      isSpecOf(c.inventory(), c.manifest(), Version(desired.version), desired.spec_digest))
+    return;
+  std::set<std::string> files{c.manifest().where.file};
+  for (const ConfigFile& file : c.manifest().config)
+    if (c.inventory().templates.contains(file.template_name))
+      files.insert(c.inventory().templates.at(file.template_name).where.file);
+  for (const Problem& one : c.inventory().warnings)
+    if (files.contains(one.where.file)) c.warn("", one.text());
 }
 
 void networkIsChosen(Check& c) {
@@ -403,6 +426,8 @@ constexpr CheckRow kChecks[] = {
     {Known::kPlan,       Applies::kToSpec,  Severity::kWarning,  dataIsKept},
     {Known::kPlan,       Applies::kToSpec,  Severity::kWarning,  releaseIsNewer},
     {Known::kPlan,       Applies::kToSpec,  Severity::kRefusal,  imageIsCurrent},
+    {Known::kPlan,       Applies::kToWork,  Severity::kWarning,  workersCanReadRelease},
+    {Known::kPlan,       Applies::kToWork,  Severity::kWarning,  editsAreSound},
     {Known::kPlan,       Applies::kToWork,  Severity::kWarning,  networkIsChosen},
     {Known::kPlan,       Applies::kToWork,  Severity::kWarning,  publicPortsStay},
     {Known::kPlan,       Applies::kToSpec,  Severity::kWarning,  hooksHaveRun},

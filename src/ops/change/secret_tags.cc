@@ -14,24 +14,28 @@ Result<void> checkSecretTags(Operation& operation, const Intent& intent, const D
   const Inventory& inventory = *intent.setting.inventory;
   const Manifest& manifest = intent.manifest();
   const SecretValues& values = intent.setting.context->secrets;
-  const std::string argument = findSecretInArguments(manifest);
+  const std::vector<SecretInArguments> arguments = findSecretsInArguments(manifest);
   const std::vector<BrokenTag> broken = findBrokenTags(manifest, inventory.templates, values);
-  if (argument.empty() && broken.empty()) return {};
+  if (arguments.empty() && broken.empty()) return {};
 
   Spec deployed;
   if (!desired.spec_digest.empty()) {
     CCTL_TRY(deployed, fetchSpec(operation, intent.service(), desired.spec_digest,
                                  hostsToAsk(operation.inventory(), desired)));
   }
-  if (!argument.empty() && !std::ranges::equal(manifest.run, deployed.manifest.run, {},
-                                               &TemplateText::text, &TemplateText::text))
-    return fail(
-        Code::kBadInput,
-        "{0}: nothing was changed: `run` has the secret {1}, and every user of a host can "
-        "read a program's arguments. Pass it as `env: {{NAME: \"{{{{secret.{1}}}}}\"}}`, or "
-        "in a file of `config`. If the program erases its arguments, write "
-        "{{{{secret.{1} | raw}}}}",
-        intent.service(), argument);
+  const std::vector<SecretInArguments> known_arguments = findSecretsInArguments(deployed.manifest);
+  for (const SecretInArguments& one : arguments)
+    if (std::ranges::none_of(known_arguments, [&](const SecretInArguments& known) {
+          return std::ranges::equal(*one.command, *known.command, {}, &TemplateText::text,
+                                    &TemplateText::text);
+        }))
+      return fail(
+          Code::kBadInput,
+          "{0}: nothing was changed: {2} has the secret {1} ({3}), and every user of a host can "
+          "read a program's arguments. Pass it as `env: {{NAME: \"{{{{secret.{1}}}}}\"}}`, or "
+          "in a file of `config`. If the program erases its arguments, write "
+          "{{{{secret.{1} | raw}}}}",
+          intent.service(), one.secret, one.what, one.command->front().where.text());
   if (broken.empty()) return {};
 
   SecretValues unchanged =
