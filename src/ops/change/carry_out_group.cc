@@ -208,8 +208,9 @@ Result<Seen> observeUnderLock(GroupRun& run, Change& change) {
       const Desired& desired = placed.desired.at(one.service);
       const SpecEdit& edit = run.edits[one.service] =
           findSpecEdit(run.operation, intentOf(placed, one), desired);
-      recordDeployCommits(change.observer(), one, desired, change.lease(one.service).holder().id,
-                          edit);
+      if (!hasJobEdits(run.operation, one, edit))
+        recordDeployCommits(change.observer(), one, desired, change.lease(one.service).holder().id,
+                            edit);
     }
   };
   const auto store_specs = [&] {
@@ -320,7 +321,7 @@ void runCommandsAfter(GroupRun& run, const Change& change, const std::vector<Pla
   }
 }
 
-// Some programs, such as Redis, write their first file only when they stop.
+// Some programs write their first file only when they stop.
 void warnOfLateFiles(Operation& operation, const Planned& planned) {
   const Manifest& manifest = planned.intent.manifest();
   if (!mayHideState(manifest)) return;
@@ -481,6 +482,10 @@ Result<void> changeUnderLock(GroupRun& run, Change& change) {
   for (size_t i = 0; i < plans.size(); ++i)
     CCTL_CHECK(prepareHosts(run, change, services[i], plans[i]).transform_error(completed));
   Operation& observer = change.observer();
+  for (const WantedService& one : services)
+    if (const SpecEdit& edit = run.edits.at(one.service); hasJobEdits(run.operation, one, edit))
+      recordDeployCommits(observer, one, seen.desired.at(one.service),
+                          change.lease(one.service).holder().id, edit);
   change.dropSnapshot();
   for (size_t i = 0; i < plans.size(); ++i) {
     std::vector<InstanceFailure>& failures = run.outcomes[i].failures;

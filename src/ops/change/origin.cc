@@ -108,6 +108,10 @@ SpecEdit findSpecEdit(Operation& operation, const Intent& intent, const Desired&
           editedSettings(before, after)};
 }
 
+bool hasJobEdits(const Operation& operation, const WantedService& wanted, const SpecEdit& edit) {
+  return (wanted.from_job || !operation.identity.pipeline.empty()) && !edit.values.empty();
+}
+
 void recordDeployCommits(Operation& operation, const WantedService& wanted, const Desired& desired,
                          const std::string& operation_id, const SpecEdit& edit) {
   DeployCommits commits{.operation = operation_id,
@@ -115,8 +119,7 @@ void recordDeployCommits(Operation& operation, const WantedService& wanted, cons
                         .settings = edit.settings,
                         .procfile = wanted.options.procfile.lines,
                         .spec = specDigest(*wanted.inventory, wanted.manifest(), wanted.version)};
-  const bool is_job = wanted.from_job || !operation.identity.pipeline.empty();
-  if (is_job && !edit.values.empty()) {
+  if (hasJobEdits(operation, wanted, edit)) {
     commits.job_from = desired.version;
     commits.job_edits = digestsOfJobEdits(operation, edit.values);
   }

@@ -26,6 +26,10 @@ struct SpecEdit {
 };
 SpecEdit findSpecEdit(Operation& operation, const Intent& intent, const Desired& desired);
 
+// Whether a CI job brings edited settings. Their record holds up an operator's `apply`
+// (other_commit.h), so it waits until no guard can refuse the job any more.
+bool hasJobEdits(const Operation& operation, const WantedService& wanted, const SpecEdit& edit);
+
 // Before the rollout, so that the history of a failed one has them too. A failure is a warning.
 void recordDeployCommits(Operation& operation, const WantedService& wanted, const Desired& desired,
                          const std::string& operation_id, const SpecEdit& edit);

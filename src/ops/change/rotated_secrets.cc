@@ -90,6 +90,10 @@ Result<SecretValues> keepRotatedSecrets(Operation& operation, const WantedServic
                     application, change, wanted.version);
       if (std::exchange(local[name], current.at(name)) == current.at(name)) continue;
       operation.checkout->has_yielded = true;
+      {
+        const std::lock_guard lock(operation.checkout->mutex);
+        operation.checkout->kept_secrets.insert(fmt::format("{}.{}", wanted.service, name));
+      }
       operation.warnOnce(application.str(),
                          fmt::format("keeps the rotated secret {}, because yours lacks {}; "
                                      "update it, or go back with 'clusterctl apply {} --set {}={}'",

@@ -514,6 +514,28 @@ Result<ChangesOfOthers> findReplacedFiles(Operation& operation, const Manifest& 
   return changes;
 }
 
+Result<std::optional<UnprovenEdit>> findUnprovenEdit(Operation& operation,
+                                                     const std::string& file) {
+  if (!hasCheckout(operation)) return std::nullopt;
+  CCTL_TRY(const auto memory, recordedFiles(operation));
+  const ContentHistory known = memory->entry(file);
+  const auto files = ownFiles(operation);
+  if (known.digest.empty() || !files->contains(file)) return std::nullopt;
+  CCTL_TRY(const DigestKey key, findDigestKey(operation, memory->key_id));
+  if (key.id != memory->key_id ||
+      !isNewContent(known, keyedDigest(key.secret, file, files->at(file))) ||
+      mayUndo(operation, known) || hasSeenChange(operation, file, known))
+    return std::nullopt;
+  return UnprovenEdit{
+      known.digest, changeText(file, known), howToGetChange(operation, known),
+      inventoryCommit(operation) && !gitIsShallow(operation.inventory(), operation.cancel)};
+}
+
+void acceptEdit(Operation& operation, const std::string& file, const UnprovenEdit& edit) {
+  const std::lock_guard lock(operation.checkout->mutex);
+  operation.checkout->based_on[file] = edit.replaces;
+}
+
 bool hasNewSecrets(Operation& operation, const ServiceName& service, const SecretValues& secrets) {
   return hasNewContent(operation, service, secrets);
 }

@@ -117,6 +117,18 @@ using ChangesOfOthers = std::map<std::string, std::string>;  // by the name of t
                                                           const ServiceName& service,
                                                           const SecretValues& secrets);
 
+// A file with content that the cluster has never had, whose last change this checkout may not undo.
+struct UnprovenEdit {
+  std::string replaces{};    // the digest of the cluster's content
+  std::string change{};      // as in ChangesOfOthers
+  std::string advice{};      // how to get that change
+  bool has_history = false;  // git can tell on which version the edit is based
+};
+[[nodiscard]] Result<std::optional<UnprovenEdit>> findUnprovenEdit(Operation& operation,
+                                                                   const std::string& file);
+// For the rest of the command, the edit counts as based on the cluster's content.
+void acceptEdit(Operation& operation, const std::string& file, const UnprovenEdit& edit);
+
 // Whether one of these values is new to the cluster.
 bool hasNewSecrets(Operation& operation, const ServiceName& service, const SecretValues& secrets);
 

@@ -109,8 +109,13 @@ bool gitIsBehind(const Inventory& inventory, const std::string& commit, const Ca
       git.run({"rev-parse", "--is-shallow-repository"}).value_or("") != "false\n" ||
       precedes(commit, "HEAD"))
     return false;
-  return !git.run({"cat-file", "-e", commit}) || precedes("HEAD", commit) ||
-         precedes(commit, "@{upstream}");
+  if (!git.run({"cat-file", "-e", commit}) || precedes(commit, "@{upstream}")) return true;
+  if (!precedes("HEAD", commit)) return false;
+  // A detached HEAD has no upstream, so every remote branch stands in for it.
+  const bool is_shared =
+      !git.run({"rev-parse", "--verify", "--quiet", "@{upstream}"}) &&
+      !git.run({"branch", "--remotes", "--contains", commit}).value_or("").empty();
+  return is_shared || !git.run({"reflog", "--format=%H", "HEAD"}).value_or("").contains(commit);
 }
 
 bool gitIsShallow(const Inventory& inventory, const CancelToken* cancel) {

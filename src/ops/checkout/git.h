@@ -21,7 +21,8 @@ namespace cctl::ops {
 bool gitContains(const Inventory& inventory, const std::string& commit, const CancelToken* cancel);
 
 // Whether git shows that the checkout has not caught up with this commit: a full clone lacks it, or
-// it follows HEAD or is part of the upstream branch, and HEAD does not contain it.
+// it follows HEAD or is part of the upstream branch, and HEAD does not contain it. A commit that
+// was checked out here, and that the upstream lacks, has been left on purpose.
 bool gitIsBehind(const Inventory& inventory, const std::string& commit, const CancelToken* cancel);
 
 bool gitIsShallow(const Inventory& inventory, const CancelToken* cancel);

@@ -15,19 +15,6 @@
 namespace cctl::ops {
 namespace {
 
-// Whether the checkout has the commit of the recorded change. If its file still differs, it has
-// reverted that change on purpose.
-bool hasSeenChange(Operation& operation, const std::string& name, const ContentHistory& known) {
-  if (known.commit.empty() || !name.starts_with(kInventoryFolder)) return false;
-  const Result<GitCommit>& own = inventoryCommit(operation);
-  if (!own || own->id == known.commit) return own && own->uncommitted;
-  CheckoutState& state = *operation.checkout;
-  const std::lock_guard lock(state.mutex);
-  const auto [answer, is_new] = state.ancestors.try_emplace(known.commit);
-  if (is_new) answer->second = gitContains(operation.inventory(), known.commit, operation.cancel);
-  return answer->second;
-}
-
 struct CommittedVersion {
   std::string digest;
   WallTime at;
@@ -69,6 +56,12 @@ bool isProvenRevert(Operation& operation, const DigestKey& key, const std::strin
          (undone == versions.begin() || std::prev(undone)->at >= changed);
 }
 
+bool isAccepted(Operation& operation, const std::string& name, const ContentHistory& known) {
+  const std::lock_guard lock(operation.checkout->mutex);
+  const auto base = operation.checkout->based_on.find(name);
+  return base != operation.checkout->based_on.end() && base->second == known.digest;
+}
+
 // Whether the checkout's edit of a file is based on another version than the one that a colleague
 // has applied. It compares contents, because a squashed merge brings a version without its commit.
 // People on one machine may share a checkout.
@@ -78,7 +71,7 @@ bool hasDiverged(Operation& operation, const DigestKey& key, const std::string& 
   if (known.digest.empty() || !name.starts_with(kInventoryFolder) || mayUndo(operation, known) ||
       (known.commit.empty() && person.ends_with("@" + operation.identity.machine)) ||
       !inventoryCommit(operation) || inventoryCommit(operation)->id == known.commit ||
-      hasSeenChange(operation, name, known))
+      hasSeenChange(operation, name, known) || isAccepted(operation, name, known))
     return false;
   const std::vector<CommittedVersion> versions = committedVersionsOf(operation, key, name);
   return !versions.empty() &&
@@ -97,6 +90,17 @@ CheckoutFiles filesOfCheckout(const Inventory& inventory) {
     files[std::string(kInventoryFolder) + path] = std::move(text);
   files[kClusterFile] = writeYaml(Node(inventory.source.where(), sharedSettings(inventory)));
   return files;
+}
+
+bool hasSeenChange(Operation& operation, const std::string& name, const ContentHistory& known) {
+  if (known.commit.empty() || !name.starts_with(kInventoryFolder)) return false;
+  const Result<GitCommit>& own = inventoryCommit(operation);
+  if (!own || own->id == known.commit) return own && own->uncommitted;
+  CheckoutState& state = *operation.checkout;
+  const std::lock_guard lock(state.mutex);
+  const auto [answer, is_new] = state.ancestors.try_emplace(known.commit);
+  if (is_new) answer->second = gitContains(operation.inventory(), known.commit, operation.cancel);
+  return answer->second;
 }
 
 bool mayUndo(Operation& operation, const ContentHistory& known) {

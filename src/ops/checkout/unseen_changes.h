@@ -21,6 +21,9 @@ CheckoutFiles filesOfCheckout(const Inventory& inventory);
 // store.
 Node::Map sharedSettings(const Inventory& inventory);
 
+// Whether the checkout has the commit of the recorded change. If its file still differs, it has
+// reverted that change on purpose.
+bool hasSeenChange(Operation& operation, const std::string& name, const ContentHistory& known);
 // Whether this checkout may undo the change without being told to. That is so for a change by the
 // same pipeline, and for one by the same login unless git shows that the checkout is behind it.
 bool mayUndo(Operation& operation, const ContentHistory& known);

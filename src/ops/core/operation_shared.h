@@ -63,8 +63,10 @@ struct CheckoutState {
   std::atomic<bool> has_yielded = false;  // the command has kept a change that the checkout lacks
   std::mutex mutex;                       // guards what follows
   std::map<std::string, std::string> digest_keys;  // by ID
-  std::map<std::string, bool> ancestors;  // by commit: whether the checkout descends from it
-  std::map<std::string, bool> is_behind;  // see gitIsBehind()
+  std::map<std::string, bool> ancestors;        // by commit: whether the checkout descends from it
+  std::map<std::string, bool> is_behind;        // see gitIsBehind()
+  std::map<std::string, std::string> based_on;  // by file; see acceptEdit()
+  std::set<std::string> kept_secrets;  // "SERVICE.NAME" of those that differ from the checkout's
   std::map<std::string, std::vector<GitCommit>> logs;                  // by file
   std::map<std::string, std::map<std::string, std::string>> past;      // its files, by commit
   std::shared_ptr<const std::map<std::string, std::string>> files;     // see checkout/parsed_once.h

@@ -1,0 +1,77 @@
+#include "ops/change/deployed_keys.h"
+
+#include <algorithm>
+
+#include "model/config/spec_difference.h"
+#include "model/core/utf8.h"
+#include "ops/artifacts/specs.h"
+#include "ops/state/open_change.h"
+
+namespace cctl::ops {
+namespace {
+
+struct KeyComparison {
+  bool knows_change = false;
+  bool keeps_all = true;
+  std::vector<std::string> set_back{};
+};
+
+SettingValues editedKeys(const Spec& before, const Spec& after) {
+  SettingValues edits = editedSettings(before, after);
+  std::erase_if(edits, [](const auto& one) { return one.first.starts_with("template "); });
+  return edits;
+}
+
+// During an open change or after a rollback, the deployed spec is not the last one that was sent.
+Result<void> compareKeys(Operation& operation, const Inventory& inventory,
+                         const ServiceName& process, KeyComparison& found) {
+  CCTL_TRY(const Desired desired, readDesired(operation.registers, process));
+  if (desired.spec_digest.empty()) return {};
+  if (!desired.rolling_to.empty() || (desired.changes.last && desired.changes.last->isRollback())) {
+    found.keeps_all = false;
+    return {};
+  }
+  const std::vector<HostName> hosts = hostsToAsk(operation.inventory(), desired);
+  CCTL_TRY(const Spec deployed, fetchSpec(operation, process, desired.spec_digest, hosts));
+  CCTL_TRY(const Spec own,
+           parseSpec(canonicalSpec(inventory, inventory.services.at(process), deployed.version)));
+  const SettingValues own_edits = editedKeys(deployed, own);
+  for (const GoodSpec& good : desired.good) {
+    if (good.spec == desired.spec_digest) continue;
+    CCTL_TRY(const Spec earlier, fetchSpec(operation, process, good.spec, hosts));
+    const SettingValues replaced = editedKeys(deployed, earlier);
+    if (replaced.empty()) continue;  // only the version has changed
+    found.knows_change = true;
+    for (const auto& [key, value] : replaced) {
+      if (!own_edits.contains(key)) continue;
+      found.keeps_all = false;
+      if (own_edits.at(key) == value) found.set_back.push_back(printable(key));
+    }
+    break;
+  }
+  return {};
+}
+
+}  // namespace
+
+Result<ChangesOfOthers> findUndoneChanges(Operation& operation, const WantedService& wanted) {
+  CCTL_TRY(ChangesOfOthers undone, findReplacedFiles(operation, wanted.manifest()));
+  const Inventory& inventory = *wanted.inventory;
+  const ServiceName application = inventory.applicationOf(wanted.service);
+  const std::string file = manifestFileOf(application);
+  CCTL_TRY(const std::optional<UnprovenEdit> edit, findUnprovenEdit(operation, file));
+  if (!edit || (edit->has_history && !undone.contains(file))) return undone;
+  KeyComparison keys;
+  for (const ServiceName& process : inventory.processesOf(application))
+    if (!compareKeys(operation, inventory, process, keys)) return undone;
+  if (!edit->has_history && !keys.set_back.empty()) {
+    undone[file] = fmt::format("{}: yours sets `{}` back; {}", edit->change,
+                               fmt::join(keys.set_back, "`, `"), edit->advice);
+  } else if (keys.knows_change && keys.keeps_all) {
+    acceptEdit(operation, file, *edit);
+    undone.erase(file);
+  }
+  return undone;
+}
+
+}  // namespace cctl::ops
