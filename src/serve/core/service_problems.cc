@@ -223,6 +223,20 @@ class ServiceProblems {
   // While another instance serves, a short lapse is routine, as when a cache is reloaded.
   void addLapse(const InstanceRow& row) {
     const protocol::FailingCheck& check = *row.status->failing_check;
+    constexpr Millis kLongestRequest = std::chrono::minutes(2);
+    // A lone instance keeps its clients, and a restart would end the request that it works on.
+    if (check.is_only_late && service_.desired == 1 && desired().rolling_to.empty() &&
+        summary_.now - check.since < kLongestRequest) {
+      found_.push_back({ProblemKind::kInstance,
+                        false,
+                        "is late for its readiness check, and may be busy with a long request",
+                        std::string(row.host),
+                        name_.str(),
+                        row.index,
+                        check.since,
+                        {}});
+      return found_.back().alert.reset();
+    }
     const bool none_serves = service_.serving == 0;
     const bool is_shared = service_.desired > 1 && none_serves;
     found_.push_back({ProblemKind::kInstance, none_serves,

@@ -114,6 +114,8 @@ class SocketAttempt final : public Attempt {
     timer_ = loop_.after(Millis(0), [this] { connectNext("no address to try"); });
   }
 
+  bool wasOnlyLate() const override { return has_asked_ && socket_ && answer_.empty(); }
+
  private:
   // Whoever began it may keep it until the next attempt: a socket that has ended, or can be written
   // to, would tell the loop so without end.
@@ -204,6 +206,7 @@ class SocketAttempt final : public Attempt {
     late_ = "no answer in time";
     if (target_.probe.kind == ProbeKind::kTcp) return conclude(Verdict::kGood, "connected");
     if (!send(request())) return conclude(Verdict::kBad, "the connection was closed at once");
+    has_asked_ = true;
     watch_ = loop_.watch(socket_.get(), EPOLLIN, [this](uint32_t) { onAnswer(); });
   }
 
@@ -279,6 +282,7 @@ class SocketAttempt final : public Attempt {
   size_t next_ = 0;
   bool others_took_ = false;
   bool refused_ = false;
+  bool has_asked_ = false;
   bool has_acknowledged_ = false;  // the settings of a gRPC server
   bool wanting_;  // nothing was heard of anybody so far, for want of something of ours
   Fd socket_;

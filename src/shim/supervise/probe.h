@@ -43,6 +43,8 @@ class ProbeAttempt {
  public:
   using Done = std::function<void(Verdict verdict, std::string answer)>;
   virtual ~ProbeAttempt() = default;
+  // After a failure: whether the port had accepted the request, and the time ran out in silence.
+  virtual bool wasOnlyLate() const { return false; }
   static std::unique_ptr<ProbeAttempt> begin(EventLoop& loop, const ProbeTarget& target, Done done);
 };
 

@@ -23,15 +23,17 @@ void ReadinessWatch::attempt() {
 void ReadinessWatch::onAnswer(Verdict verdict, std::string answer) {
   const auto took = std::chrono::duration_cast<Millis>(loop_.now() - begun_);
   timer_ = loop_.after(std::max(Millis(0), interval_ - took), [this] { attempt(); });
-  record(verdict, std::move(answer));
+  record(verdict, std::move(answer), target_.probe.repeats_by_default && attempt_->wasOnlyLate());
 }
 
-void ReadinessWatch::record(Verdict verdict, std::string answer) {
+void ReadinessWatch::record(Verdict verdict, std::string answer, bool is_only_late) {
   if (verdict == Verdict::kUnheard) return;
   const std::optional<protocol::FailingCheck> before = std::exchange(failing_, std::nullopt);
   if (verdict == Verdict::kBad)
     failing_ = afterFailedCheck(before, std::move(answer), interval_, loop_.clock().wall());
+  if (failing_) failing_->is_only_late = is_only_late && (!before || before->is_only_late);
   if (failing_ == before) return;
+  if (failing_ && before && before->isLapse()) return on_change_("");
   if (failing_ && failing_->isLapse())
     return on_change_("no longer passes its readiness check: " + failing_->answer);
   on_change_(before && before->isLapse() ? "passes its readiness check again" : "");

@@ -17,7 +17,7 @@ class ReadinessWatch {
 
   const std::optional<protocol::FailingCheck>& failing() const { return failing_; }
   // Also for an attempt that somebody else has made.
-  void record(Verdict verdict, std::string answer);
+  void record(Verdict verdict, std::string answer, bool is_only_late = false);
 
  private:
   void attempt();
