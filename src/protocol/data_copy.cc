@@ -36,6 +36,7 @@ CCTL_DESCRIBE(DataInfoRequest) {
   v("instance", m.instance), v.maybe("whole", m.whole), v.maybe("set_aside", m.set_aside);
   v.maybe("use", m.use), v.maybe("volume", m.volume), v.maybe("finds_sqlite", m.finds_sqlite);
   v.maybe("lasting", m.lasting), v.maybe("skipped", m.skipped);
+  v.maybe("ignores_debris", m.ignores_debris);
 }
 CCTL_DESCRIBE(DataInfo) {
   v("empty", m.empty), v.maybe("written_at", m.written_at), v("bytes", m.bytes);

@@ -96,6 +96,7 @@ struct DataInfoRequest {
   bool finds_sqlite = false;           // for `has_sqlite`
   std::vector<std::string> lasting{};  // paths in the data directory, or "."; for `lasting_files`
   std::vector<std::string> skipped{};  // paths below those whose files do not count
+  bool ignores_debris = false;         // in `lasting_files`; see isDebris()
 };
 struct DataInfo {
   bool empty = true;                   // also if there is no data directory

@@ -206,6 +206,8 @@ struct FailingCheck {
   std::string answer{};  // of the last one that was counted
   WallTime since{};      // of the first
   Millis interval{0};
+  // It repeats only by default, and each time the port has accepted it and sent no answer in time.
+  bool is_only_late = false;
 
   bool isLapse() const { return failures >= kFailuresOfLapse; }
   bool operator==(const FailingCheck&) const = default;
@@ -250,6 +252,7 @@ struct InstanceStatus {
   std::optional<JobStatus> job{};
   bool stateful = false;
   bool has_data = false;            // the data directory is not empty
+  bool saves_at_stop = false;       // it runs a server that may write its first file only then
   std::string stopped_by{};         // the caller whose request holds it stopped
   std::vector<std::string> runs{};  // the IDs of hooks and one-off commands in progress
   std::optional<CrashSeries> crashes{};

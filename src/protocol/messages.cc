@@ -301,6 +301,7 @@ CCTL_DESCRIBE(MemberStatus) {
 }
 CCTL_DESCRIBE(FailingCheck) {
   v("failures", m.failures), v("answer", m.answer), v("since", m.since), v("interval", m.interval);
+  v.maybe("only_late", m.is_only_late);
 }
 CCTL_FIELDS(InstanceStatus) {
   v("service", m.service), v("index", m.index), v("generation", m.generation);
@@ -315,6 +316,7 @@ CCTL_FIELDS(InstanceStatus) {
   v.maybe("status_text", m.status_text), v.maybe("not_limited", m.not_limited);
   v.maybe("note", m.note), v.maybe("last_exit", m.last_exit);
   v.maybe("job", m.job), v.maybe("stateful", m.stateful), v.maybe("has_data", m.has_data);
+  v.maybe("saves_at_stop", m.saves_at_stop);
   v.maybe("backup", m.backup);
   v.maybe("stopped_by", m.stopped_by), v.maybe("runs", m.runs), v.maybe("crashes", m.crashes);
   v.maybe("awaits_data", m.awaits_data), v.maybe("blocked", m.blocked);

@@ -45,6 +45,13 @@ bool isDispensableFile(const std::string& name, uint64_t size) {
          (name.starts_with('.') && size == 0);
 }
 
+bool isDebris(const std::string& name, bool is_directory) {
+  if (is_directory) return name == "__pycache__" || name == ".npm" || name == ".java";
+  return name.ends_with(".hprof") || name.ends_with(".heapsnapshot") || name.ends_with("_log") ||
+         name == "erl_crash.dump" || name == "nohup.out" || name == "pid" ||
+         (name.starts_with('.') && name.ends_with("_history"));
+}
+
 std::vector<std::string> lastingPaths(std::vector<std::string> shared) {
   std::erase_if(shared, isDispensablePath);
   return shared;

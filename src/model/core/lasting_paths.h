@@ -17,6 +17,11 @@ bool isTransientFile(const std::string& name);
 // .gitkeep.
 bool isDispensableFile(const std::string& name, uint64_t size);
 
+// What a console session, a crash or a tool leaves in a working directory, such as .python_history
+// or a heap dump. It is no reason to stop an instance first, or to refuse its move. Backups keep
+// it.
+bool isDebris(const std::string& name, bool is_directory);
+
 // Without those for logs, caches and temporary files.
 std::vector<std::string> lastingPaths(std::vector<std::string> shared);
 

@@ -51,6 +51,7 @@ struct ObservedInstance {
   bool stateful = false;
   bool job = false;
   bool has_data = false;            // the instance's data directory on this host is not empty
+  bool saves_at_stop = false;       // see protocol::InstanceStatus
   bool job_runs = false;            // a scheduled run is in progress
   std::vector<std::string> runs{};  // hooks and one-off commands in progress
   std::string bound_address{};      // see InstanceStatus

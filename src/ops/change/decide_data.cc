@@ -16,6 +16,11 @@ namespace cctl::ops {
 
 void dataIsKept(Check& c) {
   const Planned& planned = c.planned();
+  if (!c.seen.plan->overlapping_files.empty())
+    c.warnIfAny(fmt::format(
+        "stops before its new process starts, because it has lasting files, such as {}; write "
+        "`stateful: true` if they matter, or else `stateful: false`",
+        c.seen.plan->overlapping_files));
   if (!planned.intent.stateful) {
     for (const DataWarning& one :
          leftDataWarnings(c.manifest(), planned.moves(), planned.snapshot.compared))

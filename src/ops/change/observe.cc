@@ -8,6 +8,8 @@
 #include "ops/artifacts/stage.h"
 #include "ops/backup/backups.h"
 #include "ops/change/default_user.h"
+#include "ops/change/deployed_keys.h"
+#include "ops/change/doubtful_values.h"
 #include "ops/change/first_deploy.h"
 #include "ops/change/image_user.h"
 #include "ops/change/observe_intent.h"
@@ -125,7 +127,7 @@ Result<void> observeOrigin(Operation& operation, const Wanted& all, const Wanted
                                  .procfileOf(desired.version);
   if (wanted.yields_to_colleagues &&
       (!wanted.names_version || !seen.other_changes || !seen.other_changes->empty()))
-    seen.undone = findReplacedFiles(operation, wanted.manifest()).value_or(ChangesOfOthers());
+    seen.undone = findUndoneChanges(operation, wanted).value_or(ChangesOfOthers());
   if (seen.undone.empty()) seen.other_commit = findOtherCommit(operation, wanted, intent, desired);
   if (!seen.undone.empty() || seen.other_commit) return {};
   if (wanted.may_restore_secrets)
@@ -171,13 +173,15 @@ Result<SeenPlan> observeRollout(Operation& operation, const Wanted& all,
     if (wanted.from_checkout) CCTL_CHECK(checkSecretTags(operation, intent, desired));
   }
   CCTL_CHECK(planWithAdvice(operation, all, wanted, intent, seen));
+  if (wanted.from_checkout && !wanted.isMove())
+    CCTL_CHECK(checkDoubtfulValues(operation, seen.planned));
   CCTL_CHECK(checkUserIsChosen(operation, wanted, seen.planned));
   CCTL_TRY(seen.planned.intent.awaiting_restore, findAwaitingRestore(operation, seen.planned));
   CCTL_TRY(const bool awaits_owner, awaitsOwner(operation, known, seen.planned));
   if (awaits_owner) seen.planned.intent.awaiting_restore = intent.instances;
-  const bool has_lasting_files = markLastingFiles(operation, seen.planned);
-  if (markOtherImageUsers(operation, wanted, seen.planned.snapshot) || has_lasting_files ||
-      !seen.planned.intent.awaiting_restore.empty())
+  seen.overlapping_files = markLastingFiles(operation, seen.planned);
+  if (markOtherImageUsers(operation, wanted, seen.planned.snapshot) ||
+      !seen.overlapping_files.empty() || !seen.planned.intent.awaiting_restore.empty())
     seen.planned.plan = planChange(seen.planned.snapshot, seen.planned.intent);
   if (wanted.from_checkout) CCTL_CHECK(observeOrigin(operation, all, wanted, seen));
   const Plan& plan = seen.planned.plan;

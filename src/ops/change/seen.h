@@ -79,7 +79,8 @@ struct SeenPlan {
   // At the first deploy of a service that keeps data: those with data that have left the inventory,
   // and whether this one takes its place.
   std::map<ServiceName, bool> possible_former_names{};
-  std::string split_files{};  // files that a second instance behind the route would lack
+  std::string overlapping_files{};  // for which an upgrade stops the old process first
+  std::string split_files{};        // files that a second instance behind the route would lack
   std::map<InstanceId, std::string> leaving_files{};  // lasting files that a move would not copy
   StorageEdits storage_edits{};           // edits of the manifest that would hide or drop files
   SeenSharing sharing{};                  // who else uses the data

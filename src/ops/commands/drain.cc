@@ -6,14 +6,28 @@
 #include "ops/change/finish.h"
 #include "ops/commands/migrate.h"
 #include "ops/core/observe.h"
+#include "ops/data/storage_warnings.h"
 #include "ops/effects/effects.h"
 #include "ops/engine/execute_intent.h"
 #include "ops/guests/start_guests.h"
+#include "ops/placement/placement_risks.h"
 #include "ops/rendering/deployed.h"
 #include "ops/serving_checks/peers.h"
 
 namespace cctl::ops {
 namespace {
+
+// With --stop or --leave, an instance that cannot take its files along stays, like a pinned one.
+// Otherwise its move is refused, with the ways forward.
+std::string nameFilesThatPin(Operation& operation, const DrainRequest& request,
+                             const Manifest& manifest, const Placed& where) {
+  if (request.on_stuck == OnStuck::kRefuse || request.without_data || manifest.stateful ||
+      !(keepsFiles(manifest) || mayHideState(manifest)))
+    return "";
+  const Result<Snapshot> snapshot = observeService(operation, manifest.service, {where.host});
+  FileSurvey survey(operation);
+  return snapshot ? nameLeavingFiles(survey, manifest, where, snapshot->generations()) : "";
+}
 
 // An interrupted drain may have noted an instance in `mark` without stopping it.
 void chooseMoves(Operation& operation, const DrainRequest& request, const HostMark& mark,
@@ -32,6 +46,9 @@ void chooseMoves(Operation& operation, const DrainRequest& request, const HostMa
       outcome.held.push_back(id);
     else if (request.keep_data && manifest.stateful)
       outcome.stuck.push_back({id, fmt::format("{} stays with its data", id)});
+    else if (const std::string files = nameFilesThatPin(operation, request, manifest, {id, host});
+             !files.empty())
+      outcome.stuck.push_back({id, fmt::format("{} stays with its files, such as {}", id, files)});
     else if (const Result<Move> move =
                  planMove(operation, occupancy, manifest, desired, {id, host}))
       moves.moves.push_back(*move);

@@ -108,6 +108,7 @@ ObservedInstance observedFrom(const HostName& host, const protocol::InstanceStat
   observed.is_guest = !status.data_of.empty();
   observed.job = status.job.has_value();
   observed.has_data = status.has_data;
+  observed.saves_at_stop = status.saves_at_stop;
   observed.job_runs = status.job && status.job->running_since;
   observed.bound_address = status.bound_address;
   if (status.member) observed.primary_probe = status.member->probe;

@@ -213,15 +213,35 @@ Result<void> checkVolumesKept(Operation& operation, const Planned& planned, cons
   return refusals.result();
 }
 
+// An absolute `workdir` outside the shim's directories, as a mount. A move does not copy it either.
+Result<std::vector<HostMount>> workdirAsMount(Operation& operation, const Planned& planned,
+                                              const Move& move) {
+  const Manifest& manifest = planned.intent.manifest();
+  const protocol::InstanceStatus* status = planned.snapshot.current(move.from, move.id.index);
+  if (manifest.container || !manifest.workdir || status == nullptr) return std::vector<HostMount>();
+  CCTL_TRY(const auto spec, generationOn(operation, {move.id, move.from}, status->generation));
+  CCTL_TRY(const HostConnection* host, operation.fleet.await(move.from));
+  if (!spec.workdir.starts_with('/') || spec.workdir == "/" ||
+      spec.workdir.starts_with(host->root + "/"))
+    return std::vector<HostMount>();
+  HostMount mount;
+  mount.host = mount.inside = spec.workdir;
+  return std::vector{mount};
+}
+
 // Refuses a move if a mount has files on the source and none on the target, because a move copies
 // no mount. The source is asked only if that matters, because its disk may hang.
-Result<void> checkMountsFollow(Operation& operation, const Intent& intent, const Move& move) {
-  const protocol::StorageUse use = protocol::storageUseOf(intent.manifest().container, true);
+Result<void> checkMountsFollow(Operation& operation, const Planned& planned, const Move& move) {
+  const Intent& intent = planned.intent;
+  protocol::StorageUse use = protocol::storageUseOf(intent.manifest().container, true);
+  CCTL_TRY(const std::vector<HostMount> workdir, workdirAsMount(operation, planned, move));
+  use.mounts.append_range(workdir);
   std::vector<std::string> paths = writtenMounts(use.mounts);
   if (paths.empty()) return {};
-  operation.warnOnce(move.id.text(),
-                     fmt::format("a move does not copy `mounts`, so it gets what {} has in {}",
-                                 move.to, fmt::join(paths, ", ")));
+  operation.warnOnce(
+      move.id.text(),
+      fmt::format("a move does not copy `{}`, so it gets what {} has in {}",
+                  workdir.empty() ? "mounts" : "workdir", move.to, fmt::join(paths, ", ")));
   if (intent.without_data) return {};
   for (const HostName& name : {move.from, move.to}) {
     CCTL_TRY(const HostConnection* host, operation.fleet.await(name));
@@ -237,11 +257,12 @@ Result<void> checkMountsFollow(Operation& operation, const Intent& intent, const
     if (std::ranges::count(source.storage.filled, path) > 0 || source.storage.displaced_by == path)
       refusals.add(
           fail(Code::kRefused,
-               "{0} was not moved, because its mount {1} is empty on {2}, and its files would "
+               "{0} was not moved, because its {4} {1} is empty on {2}, and its files would "
                "stay on {3}\nto keep them, mount them on {2} too; or run 'clusterctl stop {0}', "
                "copy them, deploy with a `place` that has {2} instead of {3}, and start "
-               "it\n--without-data goes on with the empty mount, and still copies the volumes",
-               move.id, path, move.to, move.from));
+               "it\n--without-data goes on with the empty {4}, and still copies the {5}",
+               move.id, path, move.to, move.from, workdir.empty() ? "mount" : "workdir",
+               workdir.empty() ? "volumes" : "data directory"));
   return refusals.result();
 }
 
@@ -254,7 +275,7 @@ Result<void> checkTiedMountsFollow(Operation& operation, const Planned& planned)
     return {};
   for (const Move& move : planned.moves())
     if (planned.snapshot.current(move.from, move.id.index) != nullptr && !intent.skips(move.to))
-      CCTL_CHECK(checkMountsFollow(operation, intent, move));
+      CCTL_CHECK(checkMountsFollow(operation, planned, move));
   return {};
 }
 
@@ -317,7 +338,7 @@ Result<Placement> checkDataPresent(Operation& operation, const Planned& planned)
   }
   for (const Move& move : itemsOf<CopyDataStep>(planned.plan))
     if (!intent.handovers.at(move.id).restore)
-      refusals.add(checkMountsFollow(operation, intent, move));
+      refusals.add(checkMountsFollow(operation, planned, move));
   CCTL_CHECK(refusals.result());
   return accepted;
 }

@@ -32,12 +32,15 @@ std::string FileSurvey::nameFiles(const Placement& instances,
   return fmt::format("{}", fmt::join(texts, ", and "));
 }
 
-std::string FileSurvey::nameFilesBeside(const Placed& where,
+std::string FileSurvey::nameFilesAtRisk(const Placed& where, const std::vector<std::string>& paths,
                                         const std::vector<std::string>& skipped) {
-  const protocol::DataInfo found = inspect(
-      where, {.instance = operation_.ref(where.instance), .lasting = {"."}, .skipped = skipped});
+  if (paths.empty()) return "";
+  const protocol::DataInfo found = inspect(where, {.instance = operation_.ref(where.instance),
+                                                   .lasting = paths,
+                                                   .skipped = skipped,
+                                                   .ignores_debris = true});
   if (found.lasting_files.empty()) return "";
-  return fmt::format("{} on {}", found.lasting_files.front(), where.host);
+  return fmt::format("{} on {}", fmt::join(found.lasting_files, ", "), where.host);
 }
 
 }  // namespace cctl::ops

@@ -16,8 +16,13 @@ class FileSurvey {
   // One file of each path, for each instance that has any, such as "uploads/1.png on host1". Logs
   // and caches do not count.
   std::string nameFiles(const Placement& instances, const std::vector<std::string>& paths);
-  // The same for the whole data directory of one instance, except these paths.
-  std::string nameFilesBeside(const Placed& where, const std::vector<std::string>& skipped);
+  // For an upgrade or a move: the same for one instance, without debris such as a heap dump.
+  std::string nameFilesAtRisk(const Placed& where, const std::vector<std::string>& paths,
+                              const std::vector<std::string>& skipped = {});
+  // Those in the whole data directory, except these paths.
+  std::string nameFilesBeside(const Placed& where, const std::vector<std::string>& skipped) {
+    return nameFilesAtRisk(where, {"."}, skipped);
+  }
 
   const std::map<Placed, Error>& failures() const { return failures_; }
 

@@ -21,6 +21,13 @@ bool answersHost(Operation& operation, const HostName& asking, const Endpoint& e
   return reply && !reply->answering.empty();
 }
 
+// What only the old process can save, unless the manifest has chosen the order of its upgrades.
+std::string nameUnsavedData(const Manifest& manifest, const ObservedInstance& one) {
+  return one.saves_at_stop && !setsKey(manifest, "upgrade.order")
+             ? fmt::format("the keys that its server saves on {} when it stops", one.host)
+             : "";
+}
+
 }  // namespace
 
 std::string findSplitFiles(FileSurvey& survey, const Planned& planned) {
@@ -47,38 +54,48 @@ std::set<HostName> findUnlistedHosts(Operation& operation, const Planned& planne
   return hosts;
 }
 
+std::string nameLeavingFiles(FileSurvey& survey, const Manifest& manifest, const Placed& from,
+                             const std::vector<ObservedInstance>& observed) {
+  if (keepsFiles(manifest)) return survey.nameFilesAtRisk(from, lastingPathsOf(manifest));
+  if (!mayHideState(manifest)) return "";
+  std::string files =
+      hasDataAt(from, observed) ? survey.nameFilesBeside(from, manifest.shared) : "";
+  for (const ObservedInstance& one : observed)
+    if (files.empty() && Placed{one.id, one.host} == from) files = nameUnsavedData(manifest, one);
+  return files;
+}
+
 std::map<InstanceId, std::string> findLeavingFiles(FileSurvey& survey, const Planned& planned) {
-  const Manifest& manifest = planned.intent.manifest();
   std::map<InstanceId, std::string> leaving;
   if (planned.intent.stateful) return leaving;
-  for (const Move& move : planned.moves()) {
-    const Placed from{move.id, move.from};
-    std::string files;
-    if (keepsFiles(manifest))
-      files = survey.nameFiles({from}, lastingPathsOf(manifest));
-    else if (mayHideState(manifest) && hasDataAt(from, planned.snapshot.generations()))
-      files = survey.nameFilesBeside(from, manifest.shared);
-    if (!files.empty()) leaving[move.id] = std::move(files);
-  }
+  for (const Move& move : planned.moves())
+    if (std::string files = nameLeavingFiles(survey, planned.intent.manifest(),
+                                             {move.id, move.from}, planned.snapshot.generations());
+        !files.empty())
+      leaving[move.id] = std::move(files);
   return leaving;
 }
 
-bool markLastingFiles(Operation& operation, Planned& planned) {
+std::string markLastingFiles(Operation& operation, Planned& planned) {
   const Manifest& manifest = planned.intent.manifest();
-  if (!mayHideState(manifest) || setsKey(manifest, "upgrade.order")) return false;
+  if (!mayHideState(manifest) || setsKey(manifest, "upgrade.order")) return "";
   const Placement overlapping = overlappingIn(planned.plan);
   std::vector<ObservedInstance*> old;
   for (ObservedInstance& one : planned.snapshot.compared)
-    if (one.has_data && std::ranges::count(overlapping, Placed{one.id, one.host}) > 0)
+    if ((one.has_data || one.saves_at_stop) &&
+        std::ranges::contains(overlapping, Placed{one.id, one.host}))
       old.push_back(&one);
+  std::vector<std::string> files(old.size());
   operation.runtime().forEach(old.size(), operation.fleet.forks(), [&](size_t i) {
     FileSurvey survey(operation);
-    // A directory that cannot be inspected is not known to be free of them.
-    old[i]->has_lasting_files =
-        !survey.nameFilesBeside({old[i]->id, old[i]->host}, manifest.shared).empty() ||
-        !survey.failures().empty();
+    files[i] = survey.nameFilesBeside({old[i]->id, old[i]->host}, manifest.shared);
+    if (files[i].empty()) files[i] = nameUnsavedData(manifest, *old[i]);
+    if (files[i].empty() && !survey.failures().empty())
+      files[i] = fmt::format("those on {}, which cannot be inspected", old[i]->host);
+    old[i]->has_lasting_files = !files[i].empty();
   });
-  return std::ranges::any_of(old, &ObservedInstance::has_lasting_files);
+  std::erase(files, "");
+  return files.empty() ? "" : files.front();
 }
 
 }  // namespace cctl::ops

@@ -14,11 +14,14 @@ std::string findSplitFiles(FileSurvey& survey, const Planned& planned);
 // The hosts of its instances that have left the inventory, and may still run them.
 std::set<HostName> findUnlistedHosts(Operation& operation, const Planned& planned);
 
-// Names `shared` files of each instance that would move without them, because it is not stateful.
+// Names files that this instance of a service that is not stateful would leave behind in a move.
+std::string nameLeavingFiles(FileSurvey& survey, const Manifest& manifest, const Placed& from,
+                             const std::vector<ObservedInstance>& observed);
+// The same for each move of the plan.
 std::map<InstanceId, std::string> findLeavingFiles(FileSurvey& survey, const Planned& planned);
 
-// Sets ObservedInstance::has_lasting_files of the instances that the plan would run twice. True if
-// it must be made again.
-bool markLastingFiles(Operation& operation, Planned& planned);
+// Sets ObservedInstance::has_lasting_files of the instances that the plan would run twice. If there
+// are any, it names one such file, and the plan must be made again.
+std::string markLastingFiles(Operation& operation, Planned& planned);
 
 }  // namespace cctl::ops

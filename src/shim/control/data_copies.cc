@@ -76,8 +76,10 @@ Result<protocol::DataInfo> inspectDataCopy(const std::string& root,
   info.has_sqlite =
       request.finds_sqlite && (record.had_sqlite || !findDatabases(to.dir + "/.").empty());
   if (!request.lasting.empty()) {
-    CCTL_TRY(info.lasting_files, findLastingFiles(paths::dataDir(root, service, index),
-                                                  request.lasting, request.skipped));
+    CCTL_TRY(
+        info.lasting_files,
+        findLastingFiles(paths::dataDir(root, service, index), request.lasting, request.skipped,
+                         request.ignores_debris ? Debris::kIgnored : Debris::kCounts));
   }
   if (isRestoreIncomplete(root, request.instance))
     info.storage.absent = "a restore is in progress, or is being undone";

@@ -15,7 +15,8 @@ namespace {
 
 constexpr int kDeepestLastingFile = 64;
 
-bool isDispensableEntry(const std::string& name, const struct stat& info) {
+bool isDispensableEntry(const std::string& name, const struct stat& info, Debris debris) {
+  if (debris == Debris::kIgnored && isDebris(name, S_ISDIR(info.st_mode))) return true;
   return S_ISDIR(info.st_mode) ? isDispensablePath(name)
                                : isDispensableFile(name, static_cast<uint64_t>(info.st_size));
 }
@@ -31,13 +32,13 @@ std::vector<std::string> pathsBelow(const std::string& name, const std::vector<s
 
 // The first file at or below `path`, or nothing. A directory that the request names always counts.
 std::string lastingFileIn(const Fd& dir, const std::string& path, int depth, bool is_named,
-                          const std::vector<std::string>& skipped) {
+                          const std::vector<std::string>& skipped, Debris debris) {
   std::string name = path.substr(0, path.find('/'));
   struct stat info{};
   if (std::ranges::count(skipped, name) > 0 ||
       ::fstatat(dir.get(), name.c_str(), &info, AT_SYMLINK_NOFOLLOW) != 0 ||
       S_ISSOCK(info.st_mode) || S_ISFIFO(info.st_mode) ||
-      (!is_named && isDispensableEntry(name, info)))
+      (!is_named && isDispensableEntry(name, info, debris)))
     return {};
   const Fd below(::openat(dir.get(), name.c_str(), kOpenEntry | O_DIRECTORY));
   if (!below || depth == kDeepestLastingFile) return name;
@@ -46,7 +47,7 @@ std::string lastingFileIn(const Fd& dir, const std::string& path, int depth, boo
   if (!entries) return name;
   for (const std::string& entry : *entries)
     if (const auto found =
-            lastingFileIn(below, entry, depth + 1, goes_on, pathsBelow(name, skipped));
+            lastingFileIn(below, entry, depth + 1, goes_on, pathsBelow(name, skipped), debris);
         !found.empty())
       return fmt::format("{}/{}", name, found);
   return {};
@@ -56,14 +57,15 @@ std::string lastingFileIn(const Fd& dir, const std::string& path, int depth, boo
 
 Result<std::vector<std::string>> findLastingFiles(const std::string& dir,
                                                   const std::vector<std::string>& tops,
-                                                  const std::vector<std::string>& skipped) {
+                                                  const std::vector<std::string>& skipped,
+                                                  Debris debris) {
   std::vector<std::string> files;
   if (tops.empty() || !exists(dir)) return files;
   CCTL_TRY(const Fd data, openFile(dir, O_RDONLY | O_DIRECTORY));
   for (const std::string& top : tops) {
     if (top.empty() || top.starts_with('/') || fmt::format("/{}/", top).contains("/../"))
       return fail(Code::kBadInput, "\"{}\" is no path in the data directory", printable(top));
-    const std::string found = lastingFileIn(data, top, 0, true, skipped);
+    const std::string found = lastingFileIn(data, top, 0, true, skipped, debris);
     const std::string name = printable(found.substr(found.starts_with("./") ? 2 : 0));
     if (!found.empty() && (top != "." || std::ranges::count(files, name) == 0))
       files.push_back(name);

@@ -9,6 +9,7 @@
 #include <csignal>
 #include <set>
 
+#include "base/file.h"
 #include "model/core/host_paths.h"
 #include "shim/data/lasting_files.h"
 #include "shim/os/child.h"
@@ -60,6 +61,12 @@ std::optional<int> foreignStatus(const MainProcess& main) {
       (info.mask & kPidfdInfoExit) == 0)
     return std::nullopt;
   return info.exit_code;
+}
+
+// By default, these save for the first time after an hour, or when they stop.
+bool isKeyStore(int pid) {
+  const std::string name = readFile(fmt::format("/proc/{}/comm", pid)).value_or("");
+  return name == "redis-server\n" || name == "valkey-server\n";
 }
 
 uint64_t pagesToBytes(uint64_t pages) {
@@ -164,9 +171,14 @@ class HostTree final : public ProcessTree {
 
   bool hasLastingFiles() const override {
     const protocol::InstanceRef owner = spec_.dataOwner();
-    const auto files =
-        findLastingFiles(paths::dataDir(host_.root, owner.service, owner.index), {"."}, {});
+    const auto files = findLastingFiles(paths::dataDir(host_.root, owner.service, owner.index),
+                                        {"."}, {}, Debris::kIgnored);
     return !files || !files->empty();
+  }
+
+  bool savesAtStop() override {
+    if (!run_.saves_at_stop) run_.saves_at_stop = std::ranges::any_of(members_.all(), isKeyStore);
+    return *run_.saves_at_stop;
   }
 
   void followSettings() override { output_.applyLimits(); }
@@ -284,6 +296,7 @@ class HostTree final : public ProcessTree {
     std::string working_dir;                       // of the main process, when it was last seen
     std::set<std::pair<int, uint64_t>> signalled;  // one by one: PID and start time
     WorkMeter work;
+    std::optional<bool> saves_at_stop;
     int exit_log_checks = 0;
     bool left_processes = false;
   };

@@ -71,6 +71,7 @@ void Generation::rerender(protocol::GenerationSpec spec) {
 void Generation::addImpairments(protocol::InstanceStatus& status) const {
   if (isPaused() && pause_has_turn_) status.backup_turn = protocol::RestartTurn::kGranted;
   if (state_.phase != Phase::kReady) return;
+  status.saves_at_stop = tree_->savesAtStop();
   status.backup_turn = backup_turn_;
   if (backup_turn_ != protocol::RestartTurn::kNone) status.note = "its backup waits for its turn";
   status.failing_check = health_.failingCheck();

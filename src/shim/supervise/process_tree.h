@@ -51,6 +51,8 @@ class ProcessTree {
   virtual bool catchesStopSignal() const { return false; }
   virtual bool hasWorked() { return false; }
   virtual bool hasLastingFiles() const { return false; }
+  // See protocol::InstanceStatus. Ask it only once the program is ready.
+  virtual bool savesAtStop() { return false; }
   virtual Jvms jvms() const { return {}; }
   // While a thread dump is printed, standard output stays out of the exit's last lines.
   virtual void setPrintsStacks(bool /*prints*/) {}
