@@ -85,6 +85,7 @@ struct JobSchedule {
 };
 
 // One rendering of a spec for one instance: all that a shim needs to run it, today or after a boot.
+// Each field has a row in generation_fields.h, which says what an edit of it does.
 struct GenerationSpec {
   std::string service;
   int index = 0;
@@ -150,7 +151,7 @@ struct GenerationSpec {
   // Of a container that is a guest or a process of an application: the name behind `user: auto`.
   std::string application{};
   std::optional<BackupSpec> backup{};
-  // The keys that the manifest omits, in generations of 0.6.0 to 0.11.0; see shim_settings.h.
+  // The keys that the manifest omits, in generations of 0.6.0 to 0.11.0; see generation_edits.h.
   std::optional<std::vector<std::string>> unset{};
   std::string primary_probe{};  // as in the manifest
   bool overlaps = false;        // it may run beside an older generation, although it is stateful
@@ -187,30 +188,17 @@ struct PrepareRequest {
 // kRefused if the generation's `check` rejects the rendering, and kFailed if `reload` fails. In
 // both cases the previous rendering stays in force, and the error has the command's output.
 struct ReconfigureRequest {
-  InstanceRef instance;
-  int generation = 0;
-  std::vector<std::string> argv;
-  std::map<std::string, std::string> env;
-  std::vector<ConfigFile> config;
-  std::vector<std::string> secrets;
-  std::vector<std::string> needs;
-  int signal = 0;
+  GenerationSpec spec;  // names the generation; reconfigured() says which other fields count
   Caller caller;
-  // Each of these replaces the generation's field if it is set.
-  std::optional<TimedCommand> reload{};
-  std::optional<TimedCommand> check{};
-  std::optional<TimedCommand> pre_start{};
-  std::string spec_digest{};
-  std::string facts{};
-  bool private_files = false;
-  bool sets_backup = false;
-  std::optional<BackupSpec> backup{};
-  std::optional<GenerationSpec> shim_settings{};  // only those fields count; see shim_settings.h
+  int signal = 0;
   // kRefused if the process fails a health check that these settings change.
   bool tries_checks = false;
   bool operator==(const ReconfigureRequest&) const = default;
 };
-constexpr int kTrialAttempts = 3;  // of each check, with `tries_checks`
+// With `tries_checks`, a readiness check must pass one of its attempts, and a liveness check all.
+constexpr int kReadinessTrials = 3;
+constexpr int kLivenessTrials = 5;
+constexpr Millis kBetweenLivenessTrials{1'000};
 struct ReconfigureReply {
   std::string postponed{};  // a default that the process fails, and that waits for its next start
 };

@@ -265,14 +265,8 @@ CCTL_FIELDS(SignalRequest) {
   v.maybe("reload", m.reload);
 }
 CCTL_FIELDS(ReconfigureRequest) {
-  v("instance", m.instance), v("generation", m.generation), v("argv", m.argv), v("env", m.env);
-  v("config", m.config), v.maybe("secrets", m.secrets), v.maybe("needs", m.needs);
-  v.maybe("signal", m.signal), v("caller", m.caller), v.maybe("reload", m.reload);
-  v.maybe("check", m.check), v.maybe("pre_start", m.pre_start);
-  v.maybe("spec_digest", m.spec_digest), v.maybe("facts", m.facts);
-  v.maybe("private_files", m.private_files);
-  v.maybe("sets_backup", m.sets_backup), v.maybe("backup", m.backup);
-  v.maybe("shim_settings", m.shim_settings), v.maybe("tries_checks", m.tries_checks);
+  v("spec", m.spec), v("caller", m.caller), v.maybe("signal", m.signal);
+  v.maybe("tries_checks", m.tries_checks);
 }
 CCTL_FIELDS(ReconfigureReply) { v.maybe("postponed", m.postponed); }
 CCTL_FIELDS(RestartRequest) {

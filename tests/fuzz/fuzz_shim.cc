@@ -172,10 +172,10 @@ Corpus sampleRequests() {
   add(SignalRequest{svc, 1, caller});
   add(FenceRequest{svc.service, caller});
   ReconfigureRequest reconfigure;
-  reconfigure.instance = svc;
-  reconfigure.generation = 1;
-  reconfigure.argv = {"bin/none"};
-  reconfigure.config = {{"a.conf", "0640", "x = 2\n"}};
+  reconfigure.spec.service = svc.service;
+  reconfigure.spec.generation = 1;
+  reconfigure.spec.argv = {"bin/none"};
+  reconfigure.spec.config = {{"a.conf", "0640", "x = 2\n"}};
   add(reconfigure);
   add(ForgetRequest{svc, caller});
   add(StatusRequest{"svc"});

@@ -54,7 +54,7 @@ struct StepWords {
   std::string operator()(const ForgetStep&) const { return "remove from the host"; }
   std::string operator()(const MarkStep&) const { return "record"; }
   std::string operator()(const ReloadStep& step) const {
-    return step.items.front().difference.shim_only ? "store the settings, without a restart"
+    return step.items.front().difference.isUpdate() ? "store the settings, without a restart"
                                                    : "reload";
   }
   std::string operator()(const RestoreDataStep& step) const {

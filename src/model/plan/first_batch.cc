@@ -24,7 +24,7 @@ std::vector<InstanceId> batchOf(const Wave& wave) {
   std::vector<InstanceId> ids = itemsOf<PublishStep>(part);
   ids.append_range(instancesOf(itemsOf<SignalStep>(part)));
   for (const ObservedInstance& one : itemsOf<ReloadStep>(part))
-    if (!one.difference.shim_only) ids.push_back(one.id);
+    if (!one.difference.isUpdate()) ids.push_back(one.id);
   return ids;
 }
 

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "model/core/names.h"
+#include "model/core/takes.h"
 
 namespace cctl {
 
@@ -21,11 +22,11 @@ struct FileDifference {
 struct Difference {
   std::vector<std::string> reasons;  // "version 1.0.0 → 1.1.0", "config app.conf", …
   std::vector<FileDifference> files;
-  bool config_only = false;                // the running process can take it by a reload
-  bool shim_only = false;                  // the process need not even know
+  Takes takes = Takes::kNewProcess;
   std::vector<std::string> new_volumes{};  // at paths where its container has no storage yet
   bool changes_user = false;
   bool empty() const { return reasons.empty(); }
+  bool isUpdate() const { return takes == Takes::kUpdate; }
   friend bool operator==(const Difference&, const Difference&) = default;
 };
 

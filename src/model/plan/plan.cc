@@ -255,7 +255,7 @@ class Planner {
       plan_.kept.push_back(placed.instance);
       plan_.kept_running.push_back(*main);
     } else if (canReload(main)) {
-      if (main->difference.shim_only)
+      if (main->difference.isUpdate())
         updates_.push_back({placed, {}, "update, without a restart", false, main});
       else
         reloads_.push_back({placed, {}, "reload", false, main});
@@ -280,8 +280,8 @@ class Planner {
 
   bool canReload(const ObservedInstance* main) const {
     return main && main->ready && main->current && !input_.force &&
-           (main->difference.shim_only ||
-            (input_.manifest->reload && main->difference.config_only));
+           (main->difference.isUpdate() ||
+            (input_.manifest->reload && main->difference.takes == Takes::kReload));
   }
 
   // The registry's placement says where the data is. A generation on any other host is left from an
@@ -448,7 +448,7 @@ class Planner {
     for (const Change& one : std::exchange(reloads_, {})) to_inform_.push_back(*one.reloads);
     for (const Change& one : replacements_) plan_.uninformed.push_back(idOf(one));
     for (const ObservedInstance& one : input_.peers)
-      if (canReload(&one) && !one.difference.shim_only)
+      if (canReload(&one) && !one.difference.isUpdate())
         to_inform_.push_back(one);
       else if (!one.up_to_date)
         plan_.uninformed.push_back(one.id);
@@ -474,7 +474,7 @@ class Planner {
     ReloadStep reload{{}, !input_.is_known_good};
     for (const Change& change : changes) reload.items.push_back(*change.reloads);
     wave.steps = {reload};
-    if (!reload.items.front().difference.shim_only)
+    if (!reload.items.front().difference.isUpdate())
       wave.steps.emplace_back(observeReloaded(instancesOf(reload.items), observe({}).duration));
   }
 

@@ -69,7 +69,7 @@ Result<Texts> changesBesideVersion(Operation& operation, const WantedService& wa
   CCTL_CHECK(compareWithToday(operation, setting, endpoints, observed));
   std::set<std::string> reasons;
   for (const ObservedInstance& one : observed)
-    if (!older || !one.difference.shim_only)
+    if (!older || !one.difference.isUpdate())
       reasons.insert(one.difference.reasons.begin(), one.difference.reasons.end());
   Texts changes(reasons.begin(), reasons.end());
   if (intent.instances.size() < desired.placement.size())

@@ -8,8 +8,8 @@
 #include "model/core/secrets.h"
 #include "model/core/text_diff.h"
 #include "model/render/secret_uses.h"
+#include "protocol/generation_edits.h"
 #include "protocol/generation_spec.h"
-#include "protocol/shim_settings.h"
 
 namespace cctl::ops {
 namespace {
@@ -100,59 +100,6 @@ void addPorts(const GenerationSpec& running, const GenerationSpec& fresh, Differ
   }
   for (const auto& [name, number] : running.ports)
     if (fresh.ports.count(name) == 0) found.reasons.push_back(fmt::format("port {} goes", name));
-  if (running.sockets != fresh.sockets) found.reasons.emplace_back("passed sockets");
-}
-
-bool sameLimits(const GenerationSpec& a, const GenerationSpec& b) {
-  return a.limit_nofile == b.limit_nofile && a.limit_nproc == b.limit_nproc &&
-         a.limit_core == b.limit_core && a.limit_memlock == b.limit_memlock &&
-         a.limit_stack == b.limit_stack && a.limit_memory == b.limit_memory &&
-         a.limit_cpu == b.limit_cpu && a.scheduling == b.scheduling &&
-         a.capabilities == b.capabilities;
-}
-
-// The rest of the manifest, a word for each part.
-void addSettings(const GenerationSpec& running, const GenerationSpec& fresh, Difference& found) {
-  const auto say = [&](bool same, const char* word) {
-    if (!same) found.reasons.emplace_back(word);
-  };
-  say(running.argv == fresh.argv, "arguments");
-  say(running.user == fresh.user, "user");
-  say(running.ready == fresh.ready && running.live == fresh.live &&
-          running.start_timeout == fresh.start_timeout &&
-          running.may_start_late == fresh.may_start_late,
-      "health checks");
-  say(sameLimits(running, fresh), "limits");
-  say(running.umask == fresh.umask, "umask");
-  say(running.boot_waits == fresh.boot_waits, "boot");
-  say(running.restart == fresh.restart, "restart policy");
-  say(running.stop_signal == fresh.stop_signal && running.stop_grace == fresh.stop_grace &&
-          running.stop_main_only == fresh.stop_main_only &&
-          running.saving_grace == fresh.saving_grace,
-      "how it is stopped");
-  say(running.log_max_size == fresh.log_max_size && running.log_keep == fresh.log_keep,
-      "log limits");
-  say(running.log_mode == fresh.log_mode, "log mode");
-  say(running.schedule == fresh.schedule, "schedule");
-  say(running.pre_start == fresh.pre_start, "pre_start hook");
-  say(running.pre_stop == fresh.pre_stop, "pre_stop hook");
-  say(running.check == fresh.check, "check");
-  say(running.reload == fresh.reload && running.reload_signal == fresh.reload_signal, "reload");
-  say(running.workdir == fresh.workdir, "workdir");
-  say(running.shared == fresh.shared, "shared paths");
-  say(running.stateful == fresh.stateful, "stateful");
-  say(running.data_of == fresh.data_of, "data_of");
-  say(running.primary_probe == fresh.primary_probe, "primary");
-  say(running.udp_ports == fresh.udp_ports, "port protocols");
-  say(running.links == fresh.links && running.links_waiting_once == fresh.links_waiting_once,
-      "links");
-  say(running.read_at_start == fresh.read_at_start, "on_change");
-  say(running.internal_ports == fresh.internal_ports, "who may connect to its ports");
-  say(protocol::withShimSettings(running, fresh).container == fresh.container,
-      "container settings");
-  say(running.backup == fresh.backup, !running.backup ? "backups begin"
-                                      : !fresh.backup ? "backups end"
-                                                      : "backup settings");
 }
 
 void addChangedSecrets(const GenerationSpec& running, const GenerationSpec& fresh,
@@ -161,53 +108,6 @@ void addChangedSecrets(const GenerationSpec& running, const GenerationSpec& fres
   for (const auto& [name, value] : secretsInFacts(fresh.facts))
     if (const auto old = before.find(name); old != before.end() && old->second != value)
       found.reasons.push_back(fmt::format("secret {} changed", name));
-}
-
-// What the parts above do not name, because it was added later.
-bool sameForService(GenerationSpec a, const GenerationSpec& b) {
-  a.generation = b.generation;
-  a.spec_digest = b.spec_digest;
-  a.secrets = b.secrets;
-  a.facts = b.facts;
-  a.needs = b.needs;
-  a.needs_at_start = b.needs_at_start;
-  return a == b;
-}
-
-// What the shim can change without the process's help. A secret that only `dump` uses also decides
-// whether the config files are private.
-GenerationSpec updatedByShim(GenerationSpec running, const GenerationSpec& fresh) {
-  if (!protocol::checksNeedNewProcess(running, fresh))
-    running = protocol::withShimSettings(std::move(running), fresh);
-  if (std::exchange(running.backup, fresh.backup) != fresh.backup)
-    running.private_files = fresh.private_files;
-  return running;
-}
-
-// Whether Effects::reconfigure() turns the one into the other, so that no restart is needed.
-bool differsOnlyInConfig(GenerationSpec running, const GenerationSpec& fresh) {
-  running.config = fresh.config;
-  running.private_files = running.private_files || fresh.private_files;
-  if (fresh.check) running.check = fresh.check;
-  if (fresh.pre_start) running.pre_start = fresh.pre_start;
-  if (fresh.reload) running.reload = fresh.reload;
-  return sameForService(updatedByShim(std::move(running), fresh), fresh);
-}
-
-// What only the host or the release of clusterctl decides is no reason for a change.
-GenerationSpec withDefaultsOf(const GenerationSpec& running, GenerationSpec fresh) {
-  fresh.overlaps = running.overlaps;  // like the rest of `upgrade`, it concerns only a replacement
-  if (running.backup && fresh.backup && running.backup->is_built_in && fresh.backup->is_built_in) {
-    fresh.backup->dump = running.backup->dump;  // the shim runs its own scripts
-    fresh.backup->load = running.backup->load;
-  }
-  if (!running.container || !fresh.container) return fresh;
-  if (fresh.container->default_start_timeout && running.container->default_start_timeout)
-    fresh.start_timeout = running.start_timeout;
-  fresh.container->prefers_nat = running.container->prefers_nat;
-  fresh.container->assets_version = running.container->assets_version;
-  fresh.application = running.application;  // generations of 0.4.0 have none
-  return fresh;
 }
 
 // The volumes of `fresh` at whose paths `running` writes to its own layer.
@@ -236,17 +136,7 @@ GenerationSpec withoutSecrets(GenerationSpec spec) {
   const std::vector<std::string> secrets = std::exchange(spec.secrets, {});
   spec.facts.clear();
   spec.backup.reset();
-  const auto hide = [&](std::string& text) { text = hideSecrets(text, secrets); };
-  for (std::string& word : spec.argv) hide(word);
-  for (auto& [name, value] : spec.env) hide(value);
-  for (protocol::ConfigFile& file : spec.config) hide(file.content);
-  for (std::string& word : spec.ready.argv) hide(word);
-  if (spec.live)
-    for (std::string& word : spec.live->probe.argv) hide(word);
-  for (auto* command : {&spec.pre_start, &spec.pre_stop, &spec.check, &spec.reload})
-    if (*command)
-      for (std::string& word : (*command)->argv) hide(word);
-  hide(spec.workdir);
+  for (std::string* text : protocol::renderedTexts(spec)) *text = hideSecrets(*text, secrets);
   return spec;
 }
 
@@ -268,9 +158,8 @@ std::string diffOf(const GenerationSpec& running, const GenerationSpec& fresh) {
   return text;
 }
 
-Difference differenceOf(const GenerationSpec& stored, const GenerationSpec& rendered) {
-  const GenerationSpec running = protocol::withUnsetApplied(stored);
-  const GenerationSpec fresh = withDefaultsOf(running, rendered);
+Difference differenceOf(const GenerationSpec& running, const GenerationSpec& fresh) {
+  const protocol::GenerationEdit edit = protocol::editBetween(running, fresh);
   Difference found;
   if (running.version != fresh.version)
     found.reasons.push_back(fmt::format("version {} → {}", running.version, fresh.version));
@@ -280,11 +169,14 @@ Difference differenceOf(const GenerationSpec& stored, const GenerationSpec& rend
   addConfig(running, fresh, found);
   addEnvironment(running, fresh, found);
   addPorts(running, fresh, found);
-  addSettings(running, fresh, found);
-  if (found.reasons.empty() && !sameForService(running, fresh))
-    found.reasons.emplace_back("settings");
-  found.config_only = !found.empty() && differsOnlyInConfig(running, fresh);
-  found.shim_only = !found.empty() && sameForService(updatedByShim(running, fresh), fresh);
+  for (const std::string_view name : edit.names) found.reasons.emplace_back(name);
+  if (edit.changes_backup)
+    found.reasons.emplace_back(!running.backup ? "backups begin"
+                               : !fresh.backup ? "backups end"
+                                               : "backup settings");
+  if (found.empty() && edit.takes != Takes::kNothing) found.reasons.emplace_back("settings");
+  // A changed secret that no text uses is stored all the same.
+  found.takes = found.empty() ? Takes::kNothing : std::max(edit.takes, Takes::kUpdate);
   found.changes_user = running.user != fresh.user;
   if (running.container && fresh.container)
     found.new_volumes = volumesOverLayer(*running.container, *fresh.container);

@@ -16,8 +16,8 @@ std::string diffOf(const protocol::GenerationSpec& running, const protocol::Gene
 // Everything that a service could notice; empty when nothing. The generation's number, the
 // digest of its spec and what of it is secret are not part of it: a manifest that changes only
 // where instances are placed renews none of them. Secrets are hidden in its files.
-Difference differenceOf(const protocol::GenerationSpec& stored,
-                        const protocol::GenerationSpec& rendered);
+Difference differenceOf(const protocol::GenerationSpec& running,
+                        const protocol::GenerationSpec& fresh);
 
 // All files of a generation, where there was none before. Secrets are hidden.
 std::vector<FileDifference> newFilesOf(const protocol::GenerationSpec& fresh);

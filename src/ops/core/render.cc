@@ -17,7 +17,6 @@
 #include "protocol/containers.h"
 #include "protocol/frame.h"
 #include "protocol/links.h"
-#include "protocol/tmp_dir.h"
 #include "registry/acceptor.h"
 
 namespace cctl::ops {
@@ -386,7 +385,7 @@ Result<Difference> compareWithToday(const HostConnection& host, const Generation
   Difference found = differenceOf(running, fresh);
   for (const ConfigFile& file : input.manifest->config)
     if (!file.reloads && std::ranges::count(found.files, file.path, &FileDifference::path) > 0)
-      found.config_only = false;
+      found.takes = Takes::kNewProcess;
   return found;
 }
 

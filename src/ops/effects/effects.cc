@@ -4,8 +4,8 @@
 #include <utility>
 
 #include "ops/core/probe.h"
+#include "protocol/generation_spec.h"
 #include "protocol/pre_stop.h"
-#include "protocol/shim_settings.h"
 
 namespace cctl::ops {
 namespace {
@@ -82,7 +82,7 @@ Result<protocol::StartReply> Effects::restart(const Placed& where,
                                               const protocol::GenerationSpec* files,
                                               const CancelToken* cancel) const {
   protocol::RestartRequest request{operation_.ref(where.instance), caller(), std::nullopt};
-  if (files != nullptr) request.files = rewriting(where, *files);
+  if (files != nullptr) request.files = protocol::ReconfigureRequest{*files, caller()};
   return sendSlow<protocol::StartReply>(operation_.fleet, where.host, request, cancel);
 }
 
@@ -135,42 +135,18 @@ Result<void> Effects::signal(const Placed& where, int number, Millis timeout) co
   return {};
 }
 
-protocol::ReconfigureRequest Effects::rewriting(const Placed& where,
-                                                const protocol::GenerationSpec& files) const {
-  protocol::ReconfigureRequest request{operation_.ref(where.instance),
-                                       files.generation,
-                                       files.argv,
-                                       files.env,
-                                       files.config,
-                                       files.secrets,
-                                       files.needs,
-                                       0,
-                                       caller()};
-  request.reload = files.reload;
-  request.check = files.check;
-  request.pre_start = files.pre_start;
-  request.private_files = files.private_files;
-  request.sets_backup = true;
-  request.backup = files.backup;
-  request.spec_digest = files.spec_digest;
-  request.facts = files.facts;
-  request.shim_settings = protocol::shimSettingsOf(files);
-  return request;
-}
-
 Result<void> Effects::reconfigure(const Placed& where, const protocol::GenerationSpec& files,
                                   int signal, bool tries_checks) const {
-  using protocol::kTrialAttempts;
-  protocol::ReconfigureRequest request = rewriting(where, files);
-  request.signal = signal;
-  request.tries_checks = tries_checks;
+  const protocol::ReconfigureRequest request{files, caller(), signal, tries_checks};
   Millis timeout = kRequestTimeout;
   for (const auto& command : {files.check, files.reload})
     if (command) timeout += command->timeout;
   // An image's own check may take 30 s.
-  if (tries_checks) timeout += kTrialAttempts * files.ready.timeout.value_or(Millis(30'000));
+  if (tries_checks)
+    timeout += protocol::kReadinessTrials * files.ready.timeout.value_or(Millis(30'000));
   if (tries_checks && files.live)
-    timeout += kTrialAttempts * std::max(files.live->interval, files.live->timeout);
+    timeout += protocol::kLivenessTrials * (protocol::kBetweenLivenessTrials +
+                                            std::max(files.live->interval, files.live->timeout));
   CCTL_TRY(
       const auto reply,
       atHost<protocol::ReconfigureReply>(operation_.fleet, where.host, [&](HostConnection& host) {

@@ -94,9 +94,6 @@ class Effects {
   [[nodiscard]] Result<void> deleteRecords() const;
 
  private:
-  protocol::ReconfigureRequest rewriting(const Placed& where,
-                                         const protocol::GenerationSpec& files) const;
-
   Operation& operation_;
   ServiceName service_;
   uint64_t token_ = 0;

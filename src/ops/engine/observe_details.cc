@@ -12,6 +12,7 @@
 #include "ops/ingress/ingress_table.h"
 #include "ops/plan/dependent_plan.h"
 #include "ops/rendering/renderings.h"
+#include "protocol/generation_edits.h"
 
 namespace cctl::ops {
 namespace {
@@ -51,14 +52,16 @@ Result<std::vector<StaleInstance>> findStaleOf(const Observed& of, const Reactio
     if (!running) return fail(running.error());
     CCTL_TRY(const auto fresh,
              renderAgain(of.operation, of.manifest, placed.host, *running, endpoints));
+    const Takes takes = protocol::editBetween(*running, fresh).takes;
     // An edit of the manifest that waits for its own deploy is no stale endpoint.
-    if (seesTheSame(fresh, *running) ||
+    if (takes == Takes::kNothing ||
         (reaction.why == Why::kLookedFor && fresh.spec_digest != running->spec_digest))
       continue;
     StaleInstance& one =
         stale.emplace_back(StaleInstance{{placed.instance, placed.host, status.generation,
                                           status.state == protocol::InstanceState::kReady}});
-    one.needs_only_files = !mustNotifyProcess(of.manifest, *running, fresh.needs);
+    one.needs_only_files =
+        takes == Takes::kUpdate || !mustNotifyProcess(of.manifest, *running, fresh.needs);
     one.is_lost = reaction.why != Why::kProposed && knowsNoneThatServes(running->needs, endpoints);
     for (const auto& [service, list] : endpoints)
       if (list.empty() && std::ranges::count(running->needs, service.str()) == 0)

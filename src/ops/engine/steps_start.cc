@@ -47,7 +47,7 @@ void addAttempt(const InstanceId& id, Attempt attempt, Results& results) {
   if (attempt.failure) results.failures.push_back(std::move(*attempt.failure));
 }
 
-int reloadSignalOf(const ObservedInstance& one) { return one.difference.shim_only ? 0 : SIGHUP; }
+int reloadSignalOf(const ObservedInstance& one) { return one.difference.isUpdate() ? 0 : SIGHUP; }
 
 Result<protocol::StartReply> startNew(const Execution& run, const Placed& where,
                                       const std::vector<int>& avoid,
@@ -325,7 +325,7 @@ StepResult perform(const Execution& run, const ReloadStep& step, const Progress&
     Running running{one.host, one.generation, one.version, one.ports, one.restarts};
     running.is_reloaded = true;
     running.was_impaired =
-        one.is_impaired || (!one.difference.shim_only && failedRecheck(run, one.id, running));
+        one.is_impaired || (!one.difference.isUpdate() && failedRecheck(run, one.id, running));
     return running;
   });
   const auto previous = forEachOf<protocol::GenerationSpec>(
@@ -338,7 +338,7 @@ StepResult perform(const Execution& run, const ReloadStep& step, const Progress&
         CCTL_CHECK(run.effects.reconfigure(where, fresh, reloadSignalOf(one), step.tries_checks));
         run.operation.events.step(
             one.id.text(),
-            fmt::format("{} on {}", one.difference.shim_only ? "settings updated" : "reloaded",
+            fmt::format("{} on {}", one.difference.isUpdate() ? "settings updated" : "reloaded",
                         one.host));
         return running;
       });
@@ -362,7 +362,7 @@ StepResult perform(const Execution& run, const RevertStep& step, const Progress&
         const auto previous = progress.results.previous_configs.find(one.id);
         if (previous == progress.results.previous_configs.end()) return {};
         const Placed where{one.id, one.host};
-        if (one.difference.shim_only || readyFor(run.operation.fleet, where))
+        if (one.difference.isUpdate() || readyFor(run.operation.fleet, where))
           return run.effects.reconfigure(where, previous->second, reloadSignalOf(one));
         CCTL_TRY(const auto reply, run.effects.restart(where, &previous->second));
         if (reply.state == protocol::InstanceState::kReady) return {};

@@ -65,7 +65,7 @@ Result<std::vector<std::string>> findUnappliedEdits(Operation& operation, const 
   if (const auto fresh = renderInPlaceOf(operation, older ? older->manifest : manifest, placed,
                                          running, {}, secretsAtHand(operation, manifest, running)))
     if (const Difference found = differenceOf(running, *fresh);
-        !found.empty() && !(older && found.shim_only))
+        !found.empty() && !(older && found.isUpdate()))
       return found.reasons;
   // An edit of `place` or `route` changes no instance.
   CCTL_TRY(const bool is_applied,

@@ -6,8 +6,8 @@
 #include "ops/core/observe.h"
 #include "ops/plan/dependent_plan.h"
 #include "ops/rendering/render_context.h"
+#include "protocol/generation_edits.h"
 #include "protocol/needs.h"
-#include "protocol/shim_settings.h"
 
 namespace cctl::ops {
 
@@ -44,17 +44,7 @@ Result<protocol::GenerationSpec> renderAgain(Operation& operation, const Manifes
   std::set<std::string> secrets(fresh.secrets.begin(), fresh.secrets.end());
   secrets.insert(running.secrets.begin(), running.secrets.end());
   fresh.secrets.assign(secrets.begin(), secrets.end());
-  fresh.backup = running.backup;
-  fresh.start_timeout = running.start_timeout;
-  const auto pre_stop = fresh.pre_stop;  // it may list endpoints
-  fresh = protocol::withShimSettings(std::move(fresh), running);
-  fresh.pre_stop = pre_stop;
-  return fresh;
-}
-
-bool seesTheSame(const protocol::GenerationSpec& a, const protocol::GenerationSpec& b) {
-  return a.config == b.config && a.argv == b.argv && a.env == b.env && a.check == b.check &&
-         a.reload == b.reload && a.pre_start == b.pre_start && a.pre_stop == b.pre_stop;
+  return protocol::withTextsOf(running, fresh);
 }
 
 Result<std::vector<Result<size_t>>> countChanges(Operation& operation, const Manifest& manifest,
@@ -71,8 +61,9 @@ Result<std::vector<Result<size_t>>> countChanges(Operation& operation, const Man
     for (const std::vector<Endpoint>& stage : stages) {
       endpoints[of] = stage;
       CCTL_TRY(auto next, renderAgain(operation, manifest, one.host, *spec, endpoints));
-      if (!seesTheSame(next, *spec) && (!restartsByDefault(manifest, of) ||
-                                        protocol::gainsEndpoint(given, next.needs, of.str()))) {
+      if (protocol::editBetween(*spec, next).takes > Takes::kUpdate &&
+          (!restartsByDefault(manifest, of) ||
+           protocol::gainsEndpoint(given, next.needs, of.str()))) {
         ++count;
         given = next.needs;
       }

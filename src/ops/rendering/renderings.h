@@ -14,10 +14,7 @@ namespace cctl::ops {
                                                            const protocol::GenerationSpec& running,
                                                            const EndpointsByService& endpoints);
 
-// Whether the process would notice no difference.
-bool seesTheSame(const protocol::GenerationSpec& a, const protocol::GenerationSpec& b);
-
-// For each placed instance, how often its rendering would change if the service `of` had each of
+// For each placed instance, how often its process would be notified if the service `of` had each of
 // these endpoint lists in turn.
 [[nodiscard]] Result<std::vector<Result<size_t>>> countChanges(Operation& operation,
                                                                const Manifest& manifest,

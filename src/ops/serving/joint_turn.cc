@@ -41,7 +41,7 @@ bool changesSettings(const Wave& wave) {
   const Plan plan = planOf(wave.steps);
   return !itemsOf<StartStep>(plan).empty() ||
          std::ranges::any_of(itemsOf<ReloadStep>(plan),
-                             [](const auto& one) { return !one.difference.shim_only; });
+                             [](const auto& one) { return !one.difference.isUpdate(); });
 }
 
 void joinWaves(std::vector<Wave>& waves, size_t next, const Members& members) {

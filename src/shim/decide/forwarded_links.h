@@ -3,14 +3,14 @@
 
 #include <algorithm>
 
-#include "protocol/shim_settings.h"
+#include "protocol/generation_edits.h"
 
 namespace cctl::shim {
 
 inline std::vector<protocol::Link> forwardedLinks(const protocol::GenerationSpec& spec) {
   std::vector<protocol::Link> links = spec.links;
   if (links.empty()) return links;
-  const std::vector<std::string> once = protocol::shimSettingsOf(spec).links_waiting_once;
+  const std::vector<std::string> once = protocol::withUnsetApplied(spec).links_waiting_once;
   for (protocol::Link& link : links) link.waits_once = std::ranges::count(once, link.name) > 0;
   return links;
 }

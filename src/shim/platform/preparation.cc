@@ -5,7 +5,7 @@
 #include "base/file.h"
 #include "model/core/host_paths.h"
 #include "model/core/tmp_dir_path.h"
-#include "protocol/tmp_dir.h"
+#include "protocol/generation_edits.h"
 #include "shim/decide/job_plan.h"
 #include "shim/os/interpreter.h"
 #include "shim/os/ports.h"

@@ -17,7 +17,7 @@
 #include "model/core/host_paths.h"
 #include "model/core/names.h"
 #include "model/core/tmp_dir_path.h"
-#include "protocol/tmp_dir.h"
+#include "protocol/generation_edits.h"
 #include "shim/data/own_account.h"
 #include "shim/data/volumes_mark.h"
 #include "shim/decide/link_check.h"

@@ -1,5 +1,5 @@
 #include "shim/supervise/generation.h"
-#include "protocol/shim_settings.h"
+#include "protocol/generation_edits.h"
 #include "shim/decide/redaction.h"
 #include "shim/decide/reports.h"
 
@@ -56,7 +56,7 @@ void Generation::rerender(protocol::GenerationSpec spec) {
     record().process->needs = before.needs;
     platform_.storage.touch();
   }
-  if (protocol::shimSettingsOf(spec_) != protocol::shimSettingsOf(before)) {
+  if (protocol::differsInUpdates(spec_, before)) {
     state_.backoff.setPolicy(spec_.restart);
     tree_->followSettings();
     health_.followSettings();

@@ -55,7 +55,7 @@ void Health::tryProbe(const protocol::Probe& probe, TrialDone done) {
   if (!target) return done(target.error().message);
   trial_done_ = std::move(done);
   trial_target_ = std::move(*target);
-  attemptTrial(protocol::kTrialAttempts);
+  attemptTrial(protocol::kReadinessTrials);
 }
 
 // The answer comes from a timer, because it may start the checks again, which ends the attempt.

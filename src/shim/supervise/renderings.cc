@@ -1,6 +1,6 @@
 #include "shim/supervise/renderings.h"
 
-#include "protocol/shim_settings.h"
+#include "protocol/generation_edits.h"
 #include "shim/decide/forwarded_links.h"
 #include "shim/decide/redaction.h"
 #include "shim/decide/reports.h"
@@ -9,29 +9,6 @@
 #include "shim/supervise/service_commands.h"
 
 namespace cctl::shim {
-namespace {
-
-protocol::GenerationSpec reconfigured(protocol::GenerationSpec spec,
-                                      const protocol::ReconfigureRequest& request) {
-  if (request.shim_settings)
-    spec = protocol::withShimSettings(std::move(spec), *request.shim_settings);
-  spec.argv = request.argv;
-  spec.env = request.env;
-  spec.config = request.config;
-  spec.secrets = request.secrets;
-  spec.needs = request.needs;
-  if (request.reload) spec.reload = request.reload;
-  if (request.check) spec.check = request.check;
-  if (request.pre_start) spec.pre_start = request.pre_start;
-  if (!request.spec_digest.empty()) spec.spec_digest = request.spec_digest;
-  if (!request.facts.empty()) spec.facts = request.facts;
-  if (request.private_files) spec.private_files = true;
-  if (request.sets_backup && std::exchange(spec.backup, request.backup) != request.backup)
-    spec.private_files = request.private_files;
-  return spec;
-}
-
-}  // namespace
 
 bool Renderings::deferWhileBusy(const GenerationId& id, std::function<void()> retry) {
   const auto found = busy_.find(id);
@@ -136,8 +113,8 @@ void Renderings::prepare(const protocol::PrepareRequest& request, ReplyTo<protoc
 // The generation's rendering as it is now.
 Result<protocol::GenerationSpec> Renderings::renderingFor(
     const protocol::ReconfigureRequest& request) {
-  CCTL_CHECK(checkToken(platform_, request.instance.service, request.caller));
-  CCTL_TRY(const GenerationId id, generations_.resolve({request.instance, request.generation}));
+  CCTL_CHECK(checkToken(platform_, request.spec.service, request.caller));
+  CCTL_TRY(const GenerationId id, generations_.resolve(GenerationId::of(request.spec)));
   return storage_.readSpec(id);
 }
 
@@ -157,9 +134,9 @@ void Renderings::rewrite(protocol::ReconfigureRequest request,
   const auto before = renderingFor(request);
   if (!before) return done(before);
   const auto id = GenerationId::of(*before);
-  request.generation = id.generation;
+  request.spec.generation = id.generation;
   if (deferWhileBusy(id, [=, this] { rewrite(request, done); })) return;
-  const protocol::GenerationSpec after = reconfigured(*before, request);
+  const protocol::GenerationSpec after = protocol::reconfigured(*before, request.spec);
   if (const auto valid = checkSpec(after); !valid) return done(fail(valid.error()));
   checkAndTry(request, after, [=, this](const Result<std::string>& checked) {
     if (!checked) {
@@ -222,7 +199,7 @@ void Renderings::reconfigure(const protocol::ReconfigureRequest& request,
                              ReplyTo<protocol::ReconfigureReply> done) {
   rewrite(request, [=, this](const Result<protocol::GenerationSpec>& before) {
     if (!before) return done(fail(before.error()));
-    const GenerationId id{request.instance, before->generation};
+    const auto id = GenerationId::of(*before);
     protocol::ReconfigureReply reply;
     if (const auto& process = storage_.find(id)->process; process && request.tries_checks)
       reply.postponed = process->postponed;

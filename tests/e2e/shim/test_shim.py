@@ -848,8 +848,8 @@ class Processes(ShimTest):
         self.assertEqual(reply["state"], "ready", reply)
         self.assertEqual(stat.S_IMODE(os.stat(conf).st_mode), 0o640)
         instance = {"service": "svc", "index": 0}
-        self.client.ask("reconfigure", instance=instance, generation=1, signal=1, caller=CALLER,
-                        argv=["bin/w", conf], env={"NEW": "1"}, config=[{"path": "c.txt", "mode": "0600", "content": "two"}])
+        self.client.ask("reconfigure", signal=1, caller=CALLER, spec={
+            **spec, "env": {"NEW": "1"}, "config": [{"path": "c.txt", "mode": "0600", "content": "two"}]})
         wait_until(lambda: " O hup\n" in self.log_text())
         again = self.client.ask("restart", instance=instance, caller=CALLER)
         self.assertEqual(again["state"], "ready")

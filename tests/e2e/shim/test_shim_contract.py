@@ -90,8 +90,7 @@ class Contract:
         pid = self.generation()["pid"]
         spec = self.client.ask("generation", instance=SVC, generation=0)
         config = [{"path": "peers", "mode": "0640", "content": "new"}]
-        self.client.ask("reconfigure", instance=SVC, generation=1, argv=spec["argv"], env=spec.get("env", {}),
-                        config=config, caller=CALLER)
+        self.client.ask("reconfigure", spec={**spec, "config": config}, caller=CALLER)
         self.assertEqual(self.client.ask("generation", instance=SVC, generation=1)["config"], config)
         self.client.ask("signal", instance=SVC, signal=signal.SIGCONT, caller=CALLER)
         self.assertEqual(self.client.items("status")[0]["pid"], pid)

@@ -138,9 +138,9 @@ class Reloads(LifecycleTest):
     def conf(self, name, generation=1):
         return self.path("generations", str(generation), "conf", name)
 
-    def reconfigure_request(self, files, **fields):
-        return {"instance": INSTANCE, "caller": CALLER, "generation": 1, "argv": ["bin/run"], "env": {},
-                "config": files, "signal": signal.SIGHUP, **fields}
+    def reconfigure_request(self, files, signal=signal.SIGHUP, **fields):
+        spec = self.client.ask("generation", instance=INSTANCE, generation=1)
+        return {"spec": {**spec, "config": files, **fields}, "caller": CALLER, "signal": signal}
 
     def reconfigure(self, files, **fields):
         return self.client.ask("reconfigure", **self.reconfigure_request(files, **fields))
@@ -177,8 +177,8 @@ class Reloads(LifecycleTest):
     def test_a_slow_check_blocks_only_later_renderings_of_its_generation(self):
         self.run_script(IDLE, config=config(a="0"))
         check = command(f"cat {self.conf('a')} >>checked; {GATE}")
-        requests = [self.client.begin("reconfigure", **self.reconfigure_request(config(a=text), signal=0, check=check))
-                    for text in ("1\n", "2\n")]
+        renderings = [self.reconfigure_request(config(a=text), signal=0, check=check) for text in ("1\n", "2\n")]
+        requests = [self.client.begin("reconfigure", **one) for one in renderings]
         self.wait_for_lines("checked", 1)
         self.assertEqual(self.one(self.client)["state"], "ready")
         self.assertEqual((self.lines("checked"), read(self.conf("a"))), (["1"], "0"))

@@ -12,6 +12,7 @@
 #include "protocol/diagnostics.h"
 #include "protocol/file_list.h"
 #include "protocol/frame.h"
+#include "protocol/generation_edits.h"
 #include "protocol/host_room.h"
 #include "protocol/layer_files.h"
 #include "protocol/names_patch.h"
@@ -19,7 +20,6 @@
 #include "protocol/recheck.h"
 #include "protocol/releases.h"
 #include "protocol/runs.h"
-#include "protocol/shim_settings.h"
 #include "protocol/staging.h"
 #include "protocol/watch.h"
 #include "shim/decide/lifecycle.h"
@@ -143,21 +143,12 @@ class Handler {
   }
 
   Result<int> rewrite(const ReconfigureRequest& request) {
-    CCTL_TRY(FakeInstance * instance, find(request.instance, request.caller));
-    CCTL_TRY(const int number, choose(*instance, request.generation));
+    const GenerationSpec& spec = request.spec;
+    CCTL_TRY(FakeInstance * instance, find({spec.service, spec.index}, request.caller));
+    CCTL_TRY(const int number, choose(*instance, spec.generation));
     CCTL_CHECK(needRoom());
     FakeGeneration& generation = instance->generations.at(number);
-    auto spec = std::make_shared<GenerationSpec>(*generation.spec);
-    spec->argv = request.argv;
-    spec->env = request.env;
-    spec->config = request.config;
-    spec->secrets = request.secrets;
-    spec->needs = request.needs;
-    if (request.sets_backup) spec->backup = request.backup;
-    if (request.shim_settings) *spec = withShimSettings(*spec, *request.shim_settings);
-    if (!request.spec_digest.empty()) spec->spec_digest = request.spec_digest;
-    if (!request.facts.empty()) spec->facts = request.facts;
-    generation.spec = std::move(spec);
+    generation.spec = std::make_shared<GenerationSpec>(reconfigured(*generation.spec, spec));
     return number;
   }
 
@@ -275,9 +266,9 @@ class Handler {
   }
 
   Result<Empty> serve(const ReconfigureRequest& request) {
-    CCTL_CHECK(rewrite(request));
-    if (request.signal != 0)
-      reload(host_.instances.at(request.instance).generations.at(request.generation));
+    CCTL_TRY(const int number, rewrite(request));
+    const InstanceRef ref{request.spec.service, request.spec.index};
+    if (request.signal != 0) reload(host_.instances.at(ref).generations.at(number));
     return Empty{};
   }
 

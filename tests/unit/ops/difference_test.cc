@@ -40,9 +40,9 @@ TEST_CASE("what only the shim reads needs no new process") {
   SUBCASE("a check") { fresh.ready.interval = Millis(5'000); }
   SUBCASE("the grace period") { fresh.stop_grace *= 2; }
   SUBCASE("the logs") { fresh.log_mode = 0640; }
-  CHECK(ops::differenceOf(running, fresh).shim_only);
+  CHECK(ops::differenceOf(running, fresh).isUpdate());
   fresh.ready.kind = protocol::ProbeKind::kNotify;
-  CHECK_FALSE(ops::differenceOf(running, fresh).shim_only);
+  CHECK_FALSE(ops::differenceOf(running, fresh).isUpdate());
 }
 
 TEST_CASE("the default start timeout of an image is no difference, but a chosen one is") {
@@ -52,7 +52,7 @@ TEST_CASE("the default start timeout of an image is no difference, but a chosen 
   fresh.start_timeout = std::chrono::minutes(5);
   CHECK(ops::differenceOf(running, fresh).reasons == Reasons{"health checks"});
   fresh.container->default_start_timeout = true;
-  CHECK(ops::differenceOf(running, fresh).shim_only);
+  CHECK(ops::differenceOf(running, fresh).isUpdate());
   running.start_timeout = std::chrono::hours(1);
   CHECK(ops::differenceOf(running, fresh).reasons == Reasons{"health checks"});
   running.container->default_start_timeout = true;

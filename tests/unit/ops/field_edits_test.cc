@@ -7,8 +7,8 @@
 
 #include "model/core/tmp_dir_path.h"
 #include "ops/core/difference.h"
+#include "protocol/generation_edits.h"
 #include "protocol/generation_spec.h"
-#include "protocol/tmp_dir.h"
 
 namespace cctl::ops {
 namespace {
@@ -113,7 +113,9 @@ protocol::GenerationSpec specWithField(const char* path, const char* value,
 std::string effectOfEdit(const protocol::GenerationSpec& from, const protocol::GenerationSpec& to) {
   const Difference found = differenceOf(from, to);
   if (found.empty()) return "nothing";
-  const char* takes = found.shim_only ? "update" : found.config_only ? "reload" : "new";
+  const char* takes = found.isUpdate()                ? "update"
+                      : found.takes == Takes::kReload ? "reload"
+                                                      : "new";
   return fmt::format("{} ({})", takes, fmt::join(found.reasons, ", "));
 }
 

@@ -1,6 +1,6 @@
 #include <doctest/doctest.h>
 
-#include "protocol/tmp_dir.h"
+#include "protocol/generation_edits.h"
 
 namespace cctl::shim {
 

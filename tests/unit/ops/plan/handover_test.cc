@@ -177,14 +177,14 @@ TEST_CASE(
     "reload: a change of only the config replaces nothing if the manifest says how to reload") {
   Manifest manifest;
   PlanInput input = dbInput(manifest, kSource, dbStatus(true));
-  input.observed[0].difference = {{"config app.conf"}, {}, true};
+  input.observed[0].difference = {{"config app.conf"}, {}, Takes::kReload};
   const std::string replacement = stepNames(planRollout(input));
   manifest.reload.emplace();
   CHECK(stepNames(planRollout(input)) == "reload, observe");
   CHECK(changesOf(input, planRollout(input)).at(0).kind == ChangeKind::kReload);
   SUBCASE("forced") { input.force = true; }
   SUBCASE("not ready") { input.observed[0].ready = false; }
-  SUBCASE("more than the config") { input.observed[0].difference.config_only = false; }
+  SUBCASE("more than the config") { input.observed[0].difference.takes = Takes::kNewProcess; }
   CHECK(stepNames(planRollout(input)) == replacement);
 }
 

@@ -20,7 +20,7 @@ TEST_CASE("another build's built-in script is no change, unlike an edit") {
   SUBCASE("the manifest's own commands") {
     running.backup->is_built_in = fresh.backup->is_built_in = false;
   }
-  CHECK(differenceOf(running, fresh).shim_only);
+  CHECK(differenceOf(running, fresh).isUpdate());
 }
 
 TEST_CASE("an earlier release's script is replaced, and keeps its port") {

@@ -80,7 +80,7 @@ TEST_CASE("secrets: a changed value is a difference that shows neither value") {
   CHECK(before.private_files);
   CHECK(differenceOf(before, before).empty());
   CHECK(differenceOf(before, after).reasons.at(0) == "secret token changed");
-  CHECK_FALSE(differenceOf(before, after).config_only);
+  CHECK(differenceOf(before, after).takes == Takes::kNewProcess);
   CHECK(!diffOf(before, after).contains("-value"));
   CHECK(!protocol::encodeReply(withoutSecrets(after)).contains("-value"));
 }
