@@ -29,14 +29,12 @@ GenerationEdit editBetween(const GenerationSpec& stored, const GenerationSpec& r
   fields::keepBuiltInScripts(running, fresh);
   GenerationEdit edit{.changes_backup = running.backup != fresh.backup};
   if (fields::updateImageOverrides(running, fresh)) edit.takes = Takes::kUpdate;
-  if (edit.changes_backup) running.private_files = fresh.private_files;
   for (const fields::Row& row : fields::kFields) {
     if (row.is_same(running, fresh)) continue;
     edit.takes = std::max(edit.takes, row.takes);
     if (!row.name.empty() && !std::ranges::contains(edit.names, row.name))
       edit.names.push_back(row.name);
   }
-  if (running.private_files && !fresh.private_files) edit.takes = Takes::kNewProcess;
   if (fields::needsNotifySettings(running, fresh) || fields::removesCommand(running, fresh))
     edit.takes = Takes::kNewProcess;
   return edit;

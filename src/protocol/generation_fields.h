@@ -33,7 +33,7 @@ inline constexpr std::array kFields{
   row<&Spec::release_digest>    (kNewProcess, kInDetail),
   row<&Spec::no_release>        (kNewProcess, kUnnamed),                    // release
   row<&Spec::config>            (kReload,     kInDetail, kRendered),        // config
-  row<&Spec::private_files>     (kReload,     kUnnamed),                    // the first of `secrets`
+  row<&Spec::private_files>     (kUpdate,     kUnnamed),                    // the first of `secrets`
   row<&Spec::env>               (kNewProcess, kInDetail, kRendered),        // env
   row<&Spec::ports>             (kNewProcess, kInDetail),                   // ports
   row<&Spec::sockets>           (kNewProcess, "passed sockets"),            // ports.*.socket

@@ -316,6 +316,11 @@ static Result<OneOffRendering> renderWithHooks(const HostConnection& host,
   spec.private_files = !secretsInFacts(spec.facts).empty();
   if (input.manifest->backup && input.context != nullptr) {
     CCTL_TRY(spec.backup, encodeBackup(input, rendered));
+  } else if (input.known_backup != nullptr && input.manifest->backup &&
+             input.manifest->backup->database.empty()) {
+    spec.backup = *input.known_backup;
+    spec.backup->dump = rendered.dump;
+    spec.backup->load = rendered.load;
   }
   storeLinks(std::move(links), spec);
   CCTL_CHECK(checkGenerationSize(spec));

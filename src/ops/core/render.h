@@ -6,6 +6,7 @@
 #include "model/render/render.h"
 #include "ops/core/operation.h"
 #include "ops/state/target_record.h"
+#include "protocol/backup_state.h"
 #include "protocol/generation_spec.h"
 
 namespace cctl::ops {
@@ -48,6 +49,7 @@ struct GenerationRequestInput {
   const RenderContext* context = nullptr;  // may be null if the templates or `facts` need none
   const std::vector<protocol::Link>* known_links = nullptr;  // see LinkSources::known
   const MemberLists* members = nullptr;                      // newer than those of `context`
+  const protocol::BackupSpec* known_backup = nullptr;        // of what runs, without a `context`
 };
 
 // What the new generations and the commands of one service are rendered from.

@@ -39,6 +39,7 @@ Result<protocol::GenerationSpec> renderAgain(Operation& operation, const Manifes
   CCTL_TRY(const MemberLists members,
            membersFor(operation, *input.inventory, *input.manifest, *input.endpoints));
   input.members = &members;
+  if (running.backup && !running.backup->only_restores) input.known_backup = &*running.backup;
   CCTL_TRY(const HostConnection* connection, operation.fleet.await(host));
   CCTL_TRY(protocol::GenerationSpec fresh, renderGeneration(*connection, input));
   std::set<std::string> secrets(fresh.secrets.begin(), fresh.secrets.end());
