@@ -50,15 +50,15 @@ CCTL_DESCRIBE(LineageRequest) {
   v("instance", m.instance), v("lineage", m.lineage), v("replaces", m.replaces);
 }
 
-CCTL_DEFINE_REQUEST(LoadRequest, "restore-load")
-CCTL_DEFINE_REQUEST(LineageRequest, "backup-lineage")
+CCTL_DEFINE_REQUEST(LoadRequest, "restore-load", kNewWork)
+CCTL_DEFINE_REQUEST(LineageRequest, "backup-lineage", kChange)
 CCTL_DEFINE_REPLY(LoadReply)
-CCTL_DEFINE_REQUEST(BackupRequest, "backup")
-CCTL_DEFINE_REQUEST(SnapshotsRequest, "snapshots")
-CCTL_DEFINE_REQUEST(RestoreRequest, "restore")
-CCTL_DEFINE_REQUEST(RevertRestoreRequest, "restore-revert")
-CCTL_DEFINE_REQUEST(ProofRequest, "backup-verify")
-CCTL_DEFINE_REQUEST(PrepareRestoreRequest, "restore-prepare")
+CCTL_DEFINE_REQUEST(BackupRequest, "backup", kNewWork)
+CCTL_DEFINE_REQUEST(SnapshotsRequest, "snapshots", kNone)
+CCTL_DEFINE_REQUEST(RestoreRequest, "restore", kNewWork)
+CCTL_DEFINE_REQUEST(RevertRestoreRequest, "restore-revert", kNewWork)
+CCTL_DEFINE_REQUEST(ProofRequest, "backup-verify", kChange)
+CCTL_DEFINE_REQUEST(PrepareRestoreRequest, "restore-prepare", kNewWork)
 CCTL_DEFINE_REPLY(ProofReply)
 CCTL_DEFINE_REPLY(PrepareRestoreReply)
 CCTL_DEFINE_REPLY(BackupReply)

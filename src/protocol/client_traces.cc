@@ -20,8 +20,8 @@ CCTL_DESCRIBE(TracesReply) {
   v("ports", m.ports), v("open", m.open), v("ended", m.ended), v("checks", m.checks);
 }
 
-CCTL_DEFINE_REQUEST(WatchersRequest, "watchers")
-CCTL_DEFINE_REQUEST(TracesRequest, "traces")
+CCTL_DEFINE_REQUEST(WatchersRequest, "watchers", kNone)
+CCTL_DEFINE_REQUEST(TracesRequest, "traces", kNone)
 CCTL_DEFINE_REPLY(WatchersReply)
 CCTL_DEFINE_REPLY(TracesReply)
 

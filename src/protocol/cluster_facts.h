@@ -3,7 +3,6 @@
 
 #include <map>
 #include <string>
-#include <string_view>
 #include <vector>
 
 #include "protocol/declare.h"
@@ -14,11 +13,6 @@ namespace cctl::protocol {
 struct ClusterReleaseRequest {
   std::string release{};
 };
-
-// Whether this request gives a host something new to run or to keep. An older shim gets none.
-bool isNewWork(std::string_view op);
-// The same, and also the requests that stop instances or change endpoints.
-bool isChange(std::string_view op);
 
 // The GenerationSpec::internal_ports of `services` then drop all packets from public addresses,
 // except those of `hosts`. That waits until the shim knows an address of each host.

@@ -14,9 +14,9 @@ CCTL_DESCRIBE(NatReply) {
   v("problem", m.problem), v("warnings", m.warnings), v("changes", m.changes);
 }
 
-CCTL_DEFINE_REQUEST(NatRequest, "nat")
+CCTL_DEFINE_REQUEST(NatRequest, "nat", kNone)
 CCTL_DEFINE_REPLY(NatReply)
-CCTL_DEFINE_REQUEST(ContainerTrialRequest, "container-trial")
+CCTL_DEFINE_REQUEST(ContainerTrialRequest, "container-trial", kNone)
 CCTL_DEFINE_REPLY(ContainerTrialReply)
 
 }  // namespace cctl::protocol

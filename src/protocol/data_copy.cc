@@ -57,12 +57,12 @@ CCTL_DESCRIBE(DataCopyRef) {
 }
 CCTL_DESCRIBE(DataList) { v("copies", m.copies); }
 
-CCTL_DEFINE_REQUEST(DataReadRequest, "data-read")
-CCTL_DEFINE_REQUEST(DataWriteRequest, "data-write")
-CCTL_DEFINE_REQUEST(DataCommitRequest, "data-commit")
-CCTL_DEFINE_REQUEST(DataAcceptRequest, "data-accept")
-CCTL_DEFINE_REQUEST(DataInfoRequest, "data-info")
-CCTL_DEFINE_REQUEST(DataListRequest, "data-list")
+CCTL_DEFINE_REQUEST(DataReadRequest, "data-read", kNone)
+CCTL_DEFINE_REQUEST(DataWriteRequest, "data-write", kNewWork)
+CCTL_DEFINE_REQUEST(DataCommitRequest, "data-commit", kNewWork)
+CCTL_DEFINE_REQUEST(DataAcceptRequest, "data-accept", kNewWork)
+CCTL_DEFINE_REQUEST(DataInfoRequest, "data-info", kNone)
+CCTL_DEFINE_REQUEST(DataListRequest, "data-list", kNone)
 CCTL_DEFINE_REPLY(DataList)
 CCTL_DEFINE_REPLY(DataSummary)
 CCTL_DEFINE_REPLY(DataCommitReply)

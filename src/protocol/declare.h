@@ -7,6 +7,8 @@
   template <>                                     \
   const char* opOf<Type>();                       \
   template <>                                     \
+  RequestEffect effectOf<Type>();                 \
+  template <>                                     \
   std::string encodeRequest(const Type& request); \
   template <>                                     \
   Result<Type> decode(const Json& json)

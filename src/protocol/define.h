@@ -21,11 +21,19 @@ Result<T> decodeReplyFields(std::string_view payload) {
     requires std::is_same_v<std::remove_const_t<M>, Type> \
   static void describe([[maybe_unused]] V& v, [[maybe_unused]] M& m)
 
-#define CCTL_DEFINE_REQUEST(Type, name)            \
-  template <>                                      \
-  const char* opOf<Type>() {                       \
-    return name;                                   \
-  }                                                \
+// `effect` is a RequestEffect, such as kNewWork.
+#define CCTL_DEFINE_OP(Type, name, effect) \
+  template <>                              \
+  const char* opOf<Type>() {               \
+    return name;                           \
+  }                                        \
+  template <>                              \
+  RequestEffect effectOf<Type>() {         \
+    return RequestEffect::effect;          \
+  }
+
+#define CCTL_DEFINE_REQUEST(Type, name, effect)    \
+  CCTL_DEFINE_OP(Type, name, effect)               \
   template <>                                      \
   std::string encodeRequest(const Type& request) { \
     FieldWriter writer;                            \

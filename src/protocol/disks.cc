@@ -10,7 +10,7 @@ CCTL_DESCRIBE(RoomUse) {
 }
 CCTL_DESCRIBE(DiskRoom) { v("uses", m.uses); }
 
-CCTL_DEFINE_REQUEST(DiskRoomRequest, "disk-room")
+CCTL_DEFINE_REQUEST(DiskRoomRequest, "disk-room", kNone)
 CCTL_DEFINE_REPLY(DiskRoom)
 
 }  // namespace cctl::protocol

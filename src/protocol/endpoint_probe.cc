@@ -26,7 +26,7 @@ CCTL_DESCRIBE(EndpointProbeRequest) {
 }
 CCTL_DESCRIBE(EndpointProbeReply) { v("result", m.result); }
 
-CCTL_DEFINE_REQUEST(EndpointProbeRequest, "probe-endpoint")
+CCTL_DEFINE_REQUEST(EndpointProbeRequest, "probe-endpoint", kNone)
 CCTL_DEFINE_REPLY(EndpointProbeReply)
 
 }  // namespace cctl::protocol

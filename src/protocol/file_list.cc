@@ -37,10 +37,7 @@ CCTL_DESCRIBE(PushListStart) { v.maybe("has_base", m.has_base); }
 CCTL_DEFINE_REPLY(PushListStart)
 CCTL_DESCRIBE(PushListRequest) { v.maybe("base_digest", m.base_digest); }
 
-template <>
-const char* opOf<PushListRequest>() {
-  return "push-list";
-}
+CCTL_DEFINE_OP(PushListRequest, "push-list", kNewWork)
 
 template <>
 std::string encodeRequest(const PushListRequest& request) {

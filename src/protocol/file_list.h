@@ -31,12 +31,7 @@ struct PushListStart {
   bool has_base = false;  // the shim expects that difference, and not the whole list
 };
 CCTL_DECLARE_REPLY(PushListStart);
-template <>
-const char* opOf<PushListRequest>();
-template <>
-std::string encodeRequest(const PushListRequest& request);
-template <>
-Result<PushListRequest> decode(const Json& json);
+CCTL_DECLARE_REQUEST(PushListRequest);
 
 // Whether the release exceeds the limits of version 0.1.0. Smaller ones keep its JSON formats.
 template <typename Files, typename Link>

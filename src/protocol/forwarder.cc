@@ -31,14 +31,14 @@ CCTL_DESCRIBE(ReportMessage) {
   v("id", m.id), v("links", m.links), v("connections", m.connections);
 }
 
-CCTL_DEFINE_REQUEST(RouteMessage, "route")
-CCTL_DEFINE_REQUEST(UnrouteMessage, "unroute")
-CCTL_DEFINE_REQUEST(EntranceMessage, "entrance")
-CCTL_DEFINE_REQUEST(RetireMessage, "retire")
-CCTL_DEFINE_REQUEST(SurveyMessage, "survey")
-CCTL_DEFINE_REQUEST(GreetingMessage, "greeting")
-CCTL_DEFINE_REQUEST(ReportMessage, "report")
-CCTL_DEFINE_REQUEST(SuspectMessage, "suspect")
-CCTL_DEFINE_REQUEST(UseMessage, "use")
+CCTL_DEFINE_REQUEST(RouteMessage, "route", kNone)
+CCTL_DEFINE_REQUEST(UnrouteMessage, "unroute", kNone)
+CCTL_DEFINE_REQUEST(EntranceMessage, "entrance", kNone)
+CCTL_DEFINE_REQUEST(RetireMessage, "retire", kNone)
+CCTL_DEFINE_REQUEST(SurveyMessage, "survey", kNone)
+CCTL_DEFINE_REQUEST(GreetingMessage, "greeting", kNone)
+CCTL_DEFINE_REQUEST(ReportMessage, "report", kNone)
+CCTL_DEFINE_REQUEST(SuspectMessage, "suspect", kNone)
+CCTL_DEFINE_REQUEST(UseMessage, "use", kNone)
 
 }  // namespace cctl::protocol

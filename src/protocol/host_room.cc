@@ -16,8 +16,8 @@ CCTL_DESCRIBE(SpecsTrimRequest) {
   v("caller", m.caller);
 }
 
-CCTL_DEFINE_REQUEST(ImageShareRequest, "image-share")
-CCTL_DEFINE_REQUEST(ImagePinRequest, "image-pin")
-CCTL_DEFINE_REQUEST(SpecsTrimRequest, "specs-trim")
+CCTL_DEFINE_REQUEST(ImageShareRequest, "image-share", kNewWork)
+CCTL_DEFINE_REQUEST(ImagePinRequest, "image-pin", kNewWork)
+CCTL_DEFINE_REQUEST(SpecsTrimRequest, "specs-trim", kNewWork)
 
 }  // namespace cctl::protocol

@@ -37,8 +37,8 @@ CCTL_DESCRIBE(IngressPutRequest) {
   v("replaces", m.replaces), v("table", m.table), v.maybe("listener", m.listener);
 }
 
-CCTL_DEFINE_REQUEST(IngressRequest, "ingress")
-CCTL_DEFINE_REQUEST(IngressPutRequest, "ingress-put")
+CCTL_DEFINE_REQUEST(IngressRequest, "ingress", kNone)
+CCTL_DEFINE_REQUEST(IngressPutRequest, "ingress-put", kNewWork)
 CCTL_DEFINE_REPLY(IngressStatus)
 CCTL_DEFINE_REPLY(IngressTable)
 CCTL_DEFINE_REPLY(IngressListener)

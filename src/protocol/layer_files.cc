@@ -13,7 +13,7 @@ CCTL_DESCRIBE(LayerPath) {
 }
 CCTL_DESCRIBE(LayerFilesReply) { v("paths", m.paths); }
 
-CCTL_DEFINE_REQUEST(LayerFilesRequest, "layer-files")
+CCTL_DEFINE_REQUEST(LayerFilesRequest, "layer-files", kNone)
 CCTL_DEFINE_REPLY(LayerFilesReply)
 
 }  // namespace cctl::protocol

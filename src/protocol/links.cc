@@ -20,10 +20,10 @@ CCTL_DESCRIBE(PrimaryReply) { v("settled", m.is_settled), v.maybe("index", m.ind
 CCTL_DESCRIBE(LinksRequest) {}
 CCTL_DESCRIBE(LinksReply) { v("links", m.links); }
 
-CCTL_DEFINE_REQUEST(LinksReserveRequest, "links-reserve")
-CCTL_DEFINE_REQUEST(LinksStoppedRequest, "links-stopped")
-CCTL_DEFINE_REQUEST(LinksRequest, "links")
-CCTL_DEFINE_REQUEST(PrimaryRequest, "primary")
+CCTL_DEFINE_REQUEST(LinksReserveRequest, "links-reserve", kNewWork)
+CCTL_DEFINE_REQUEST(LinksStoppedRequest, "links-stopped", kChange)
+CCTL_DEFINE_REQUEST(LinksRequest, "links", kNone)
+CCTL_DEFINE_REQUEST(PrimaryRequest, "primary", kNone)
 CCTL_DEFINE_REPLY(PrimaryReply)
 CCTL_DEFINE_REPLY(ReservedLinks)
 CCTL_DEFINE_REPLY(LinksReply)

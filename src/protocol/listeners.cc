@@ -10,7 +10,7 @@ CCTL_DESCRIBE(ListenersRequest) {
 CCTL_DESCRIBE(ProgramListener) { v("address", m.address), v("port", m.port); }
 CCTL_DESCRIBE(ListenersReply) { v("listeners", m.listeners); }
 
-CCTL_DEFINE_REQUEST(ListenersRequest, "listeners")
+CCTL_DEFINE_REQUEST(ListenersRequest, "listeners", kNone)
 CCTL_DEFINE_REPLY(ListenersReply)
 
 }  // namespace cctl::protocol

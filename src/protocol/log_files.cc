@@ -14,7 +14,7 @@ CCTL_DESCRIBE(LogFilesRequest) {
   v("from", m.from);
 }
 
-CCTL_DEFINE_REQUEST(LogFilesRequest, "log-files")
+CCTL_DEFINE_REQUEST(LogFilesRequest, "log-files", kNone)
 CCTL_DEFINE_REPLY(LogFilePart)
 
 }  // namespace cctl::protocol

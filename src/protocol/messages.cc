@@ -7,6 +7,7 @@
 #include "protocol/backup_fields.h"
 #include "protocol/codec.h"
 #include "protocol/container_fields.h"
+#include "protocol/define.h"
 #include "protocol/diagnostics.h"
 #include "protocol/disk_fields.h"
 #include "protocol/generation_spec.h"
@@ -509,52 +510,49 @@ Result<T> decodeReply(std::string_view payload) {
   template std::string encodeReply(const Type&); \
   template Result<Type> decodeReply(std::string_view);
 
-#define CCTL_REQUEST(Type, name)             \
-  template <>                                \
-  const char* opOf<Type>() {                 \
-    return name;                             \
-  }                                          \
+#define CCTL_REQUEST(Type, name, effect)     \
+  CCTL_DEFINE_OP(Type, name, effect)         \
   template Json encode(const Type&);         \
   template Result<Type> decode(const Json&); \
   template std::string encodeRequest(const Type&);
 
-CCTL_REQUEST(HelloRequest, "hello")
-CCTL_REQUEST(PushRequest, "push")
-CCTL_REQUEST(ReleasesRequest, "releases")
-CCTL_REQUEST(VerifyRequest, "verify")
-CCTL_REQUEST(ReleaseShowRequest, "release-show")
-CCTL_REQUEST(ReleaseReadRequest, "release-read")
-CCTL_REQUEST(SignaturesRequest, "signatures-put")
-CCTL_REQUEST(PruneRequest, "prune")
-CCTL_REQUEST(SpecPutRequest, "spec-put")
-CCTL_REQUEST(SpecGetRequest, "spec-get")
-CCTL_REQUEST(AllocateRequest, "allocate")
-CCTL_REQUEST(PrepareRequest, "prepare")
-CCTL_REQUEST(GenerationRequest, "generation")
-CCTL_REQUEST(StartRequest, "start")
-CCTL_REQUEST(StopRequest, "stop")
-CCTL_REQUEST(RestartRequest, "restart")
-CCTL_REQUEST(SignalRequest, "signal")
-CCTL_REQUEST(ReconfigureRequest, "reconfigure")
-CCTL_REQUEST(ForgetRequest, "forget")
-CCTL_REQUEST(FenceRequest, "fence")
-CCTL_REQUEST(StatusRequest, "status")
-CCTL_REQUEST(LogsRequest, "logs")
-CCTL_REQUEST(EventsRequest, "events")
-CCTL_REQUEST(CoresRequest, "cores")
-CCTL_REQUEST(CoreReadRequest, "core-fetch")
-CCTL_REQUEST(DoctorRequest, "doctor")
-CCTL_REQUEST(ConnectionsRequest, "connections")
-CCTL_REQUEST(PortsRequest, "ports")
-CCTL_REQUEST(ReachRequest, "reach")
-CCTL_REQUEST(HooksRequest, "hooks")
-CCTL_REQUEST(ViewsRequest, "views")
-CCTL_REQUEST(SettingsRequest, "settings")
-CCTL_REQUEST(StaleViewsRequest, "stale-views")
-CCTL_REQUEST(AcceptorRequest, "acceptor")
-CCTL_REQUEST(NamesPushRequest, "names-push")
-CCTL_REQUEST(NamesRequest, "names")
-CCTL_REQUEST(ShutdownRequest, "shutdown")
+CCTL_REQUEST(HelloRequest, "hello", kNone)
+CCTL_REQUEST(PushRequest, "push", kNewWork)
+CCTL_REQUEST(ReleasesRequest, "releases", kNone)
+CCTL_REQUEST(VerifyRequest, "verify", kNone)
+CCTL_REQUEST(ReleaseShowRequest, "release-show", kNone)
+CCTL_REQUEST(ReleaseReadRequest, "release-read", kNone)
+CCTL_REQUEST(SignaturesRequest, "signatures-put", kNewWork)
+CCTL_REQUEST(PruneRequest, "prune", kNewWork)
+CCTL_REQUEST(SpecPutRequest, "spec-put", kNewWork)
+CCTL_REQUEST(SpecGetRequest, "spec-get", kNone)
+CCTL_REQUEST(AllocateRequest, "allocate", kNewWork)
+CCTL_REQUEST(PrepareRequest, "prepare", kNewWork)
+CCTL_REQUEST(GenerationRequest, "generation", kNone)
+CCTL_REQUEST(StartRequest, "start", kNewWork)
+CCTL_REQUEST(StopRequest, "stop", kChange)
+CCTL_REQUEST(RestartRequest, "restart", kNewWork)
+CCTL_REQUEST(SignalRequest, "signal", kChange)
+CCTL_REQUEST(ReconfigureRequest, "reconfigure", kNewWork)
+CCTL_REQUEST(ForgetRequest, "forget", kChange)
+CCTL_REQUEST(FenceRequest, "fence", kChange)
+CCTL_REQUEST(StatusRequest, "status", kNone)
+CCTL_REQUEST(LogsRequest, "logs", kNone)
+CCTL_REQUEST(EventsRequest, "events", kNone)
+CCTL_REQUEST(CoresRequest, "cores", kNone)
+CCTL_REQUEST(CoreReadRequest, "core-fetch", kNone)
+CCTL_REQUEST(DoctorRequest, "doctor", kNone)
+CCTL_REQUEST(ConnectionsRequest, "connections", kNone)
+CCTL_REQUEST(PortsRequest, "ports", kNone)
+CCTL_REQUEST(ReachRequest, "reach", kNone)
+CCTL_REQUEST(HooksRequest, "hooks", kNewWork)
+CCTL_REQUEST(ViewsRequest, "views", kNewWork)
+CCTL_REQUEST(SettingsRequest, "settings", kNone)
+CCTL_REQUEST(StaleViewsRequest, "stale-views", kNone)
+CCTL_REQUEST(AcceptorRequest, "acceptor", kNone)
+CCTL_REQUEST(NamesPushRequest, "names-push", kChange)
+CCTL_REQUEST(NamesRequest, "names", kNone)
+CCTL_REQUEST(ShutdownRequest, "shutdown", kNone)
 
 CCTL_VALUE(Caller)
 CCTL_VALUE(InstanceRef)

@@ -55,6 +55,15 @@ template <typename T>
 template <typename T>
 const char* opOf();
 
+// What a request does to a host. That decides between which releases it may pass.
+enum class RequestEffect {
+  kNone,     // it reads, or serves a vote, an upgrade or work that has begun
+  kChange,   // it stops instances or changes endpoints. An older client may not send it.
+  kNewWork,  // it also gives the host something to run or to keep. An older shim gets none.
+};
+template <typename T>
+RequestEffect effectOf();
+
 // A whole request or reply as payload bytes.
 template <typename T>
 std::string encodeRequest(const T& request);

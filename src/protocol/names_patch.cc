@@ -49,7 +49,7 @@ CCTL_DESCRIBE(PatchedService) {
 CCTL_DESCRIBE(NamesPatchRequest) { v("services", m.services); }
 CCTL_DESCRIBE(NamesPatchReply) { v.maybe("mismatched", m.mismatched); }
 
-CCTL_DEFINE_REQUEST(NamesPatchRequest, "names-patch")
+CCTL_DEFINE_REQUEST(NamesPatchRequest, "names-patch", kChange)
 CCTL_DEFINE_REPLY(NamesPatchReply)
 
 std::string listChecksum(std::string_view list) {

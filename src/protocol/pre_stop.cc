@@ -8,6 +8,6 @@ CCTL_DESCRIBE(PreStopRequest) {
   v("instance", m.instance), v("generation", m.generation), v("caller", m.caller);
 }
 
-CCTL_DEFINE_REQUEST(PreStopRequest, "pre_stop")
+CCTL_DEFINE_REQUEST(PreStopRequest, "pre_stop", kChange)
 
 }  // namespace cctl::protocol

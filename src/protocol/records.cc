@@ -28,9 +28,9 @@ CCTL_DESCRIBE(DailyUse) {
 }
 CCTL_DESCRIBE(UsesOfDay) { v("uses", m.uses), v("recorded", m.recorded); }
 
-CCTL_DEFINE_REQUEST(SeriesRequest, "series")
-CCTL_DEFINE_REQUEST(UsesRequest, "uses")
-CCTL_DEFINE_REQUEST(LogListRequest, "log-list")
+CCTL_DEFINE_REQUEST(SeriesRequest, "series", kNone)
+CCTL_DEFINE_REQUEST(UsesRequest, "uses", kNone)
+CCTL_DEFINE_REQUEST(LogListRequest, "log-list", kNone)
 CCTL_DEFINE_REPLY(SeriesReply)
 CCTL_DEFINE_REPLY(UsesReply)
 CCTL_DEFINE_REPLY(LogListReply)

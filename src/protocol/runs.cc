@@ -29,11 +29,11 @@ CCTL_DESCRIBE(RunResult) {
   v("took", m.took), v.maybe("last_lines", m.last_lines);
 }
 
-CCTL_DEFINE_REQUEST(RunRequest, "run")
-CCTL_DEFINE_REQUEST(RunAwaitRequest, "run-await")
-CCTL_DEFINE_REQUEST(RunInputRequest, "run-input")
-CCTL_DEFINE_REQUEST(RunResizeRequest, "run-resize")
-CCTL_DEFINE_REQUEST(JobRunRequest, "job-run")
+CCTL_DEFINE_REQUEST(RunRequest, "run", kNewWork)
+CCTL_DEFINE_REQUEST(RunAwaitRequest, "run-await", kNone)
+CCTL_DEFINE_REQUEST(RunInputRequest, "run-input", kNone)
+CCTL_DEFINE_REQUEST(RunResizeRequest, "run-resize", kNone)
+CCTL_DEFINE_REQUEST(JobRunRequest, "job-run", kNewWork)
 CCTL_DEFINE_REPLY(JobRunReply)
 CCTL_DEFINE_REPLY(RunResult)
 

@@ -9,8 +9,8 @@ CCTL_DESCRIBE(SpareSpecsRequest) {}
 CCTL_DESCRIBE(SpareSpecsReply) { v("specs", m.specs); }
 CCTL_DESCRIBE(SpecRemoveRequest) { v("spec", m.spec); }
 
-CCTL_DEFINE_REQUEST(SpareSpecsRequest, "spare-specs")
-CCTL_DEFINE_REQUEST(SpecRemoveRequest, "spec-remove")
+CCTL_DEFINE_REQUEST(SpareSpecsRequest, "spare-specs", kNone)
+CCTL_DEFINE_REQUEST(SpecRemoveRequest, "spec-remove", kNewWork)
 CCTL_DEFINE_REPLY(SpareSpecsReply)
 
 }  // namespace cctl::protocol

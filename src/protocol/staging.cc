@@ -36,13 +36,13 @@ CCTL_DESCRIBE(PackPutRequest) {
 CCTL_DESCRIBE(PackReadRequest) { v("service", m.service), v("id", m.id); }
 CCTL_DESCRIBE(PackOffset) { v("offset", m.offset); }
 
-CCTL_DEFINE_REQUEST(HostFactsRequest, "host-facts")
-CCTL_DEFINE_REQUEST(OfferRequest, "offer")
-CCTL_DEFINE_REQUEST(UnstagedRequest, "unstaged")
-CCTL_DEFINE_REQUEST(ReleaseRemoveRequest, "release-remove")
-CCTL_DEFINE_REQUEST(LinkTestRequest, "link-test")
-CCTL_DEFINE_REQUEST(PackPutRequest, "pack-put")
-CCTL_DEFINE_REQUEST(PackReadRequest, "pack-read")
+CCTL_DEFINE_REQUEST(HostFactsRequest, "host-facts", kNone)
+CCTL_DEFINE_REQUEST(OfferRequest, "offer", kNone)
+CCTL_DEFINE_REQUEST(UnstagedRequest, "unstaged", kNone)
+CCTL_DEFINE_REQUEST(ReleaseRemoveRequest, "release-remove", kNewWork)
+CCTL_DEFINE_REQUEST(LinkTestRequest, "link-test", kNone)
+CCTL_DEFINE_REQUEST(PackPutRequest, "pack-put", kNewWork)
+CCTL_DEFINE_REQUEST(PackReadRequest, "pack-read", kNone)
 CCTL_DEFINE_REPLY(HostFactsReply)
 CCTL_DEFINE_REPLY(OfferReply)
 CCTL_DEFINE_REPLY(UnstagedReply)

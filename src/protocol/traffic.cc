@@ -36,7 +36,7 @@ CCTL_DESCRIBE(TrafficReply) {
   v.maybe("frozen", m.is_frozen), v.maybe("open", m.open);
 }
 
-CCTL_DEFINE_REQUEST(TrafficRequest, "traffic")
+CCTL_DEFINE_REQUEST(TrafficRequest, "traffic", kNone)
 CCTL_DEFINE_REPLY(TrafficReply)
 
 void Traffic::add(const Traffic& other, double factor) {

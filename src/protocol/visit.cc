@@ -11,7 +11,7 @@ CCTL_DESCRIBE(PageAnswer) {
 }
 CCTL_DESCRIBE(VisitReply) { v("pages", m.pages); }
 
-CCTL_DEFINE_REQUEST(VisitRequest, "visit")
+CCTL_DEFINE_REQUEST(VisitRequest, "visit", kNone)
 CCTL_DEFINE_REPLY(VisitReply)
 
 }  // namespace cctl::protocol

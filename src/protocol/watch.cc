@@ -82,12 +82,12 @@ CCTL_DESCRIBE(UsageReply) {
   v("host", m.host), v("instances", m.instances);
 }
 
-CCTL_DEFINE_REQUEST(PingRequest, "ping")
-CCTL_DEFINE_REQUEST(WatchRequest, "watch")
-CCTL_DEFINE_REQUEST(WitnessRequest, "witness")
-CCTL_DEFINE_REQUEST(UsageRequest, "usage")
-CCTL_DEFINE_REQUEST(LeaderQuestion, "ask-leader")
-CCTL_DEFINE_REQUEST(AnswerRequest, "answer")
+CCTL_DEFINE_REQUEST(PingRequest, "ping", kNone)
+CCTL_DEFINE_REQUEST(WatchRequest, "watch", kNone)
+CCTL_DEFINE_REQUEST(WitnessRequest, "witness", kNone)
+CCTL_DEFINE_REQUEST(UsageRequest, "usage", kNone)
+CCTL_DEFINE_REQUEST(LeaderQuestion, "ask-leader", kNone)
+CCTL_DEFINE_REQUEST(AnswerRequest, "answer", kNone)
 CCTL_DEFINE_REPLY(LeaderAnswer)
 CCTL_DEFINE_REPLY(WatchItem)
 CCTL_DEFINE_REPLY(WitnessReply)

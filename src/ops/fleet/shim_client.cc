@@ -11,7 +11,6 @@
 
 #include "base/build.h"
 #include "base/fd.h"
-#include "protocol/cluster_facts.h"
 #include "protocol/watch.h"
 
 namespace cctl::ops {
@@ -116,8 +115,9 @@ std::optional<Error> ShimClient::failure() const {
   return broken_;
 }
 
-Result<void> ShimClient::checkTakes(std::string_view op) const {
-  if (!isOlderRelease(version_, thisBuild().version) || !protocol::isNewWork(op)) return {};
+Result<void> ShimClient::checkTakes(protocol::RequestEffect effect) const {
+  if (effect != protocol::RequestEffect::kNewWork || !isOlderRelease(version_, thisBuild().version))
+    return {};
   return fail(Code::kRefused, "{}", upgradeClusterText(host_, version_));
 }
 

@@ -56,7 +56,7 @@ class ShimClient {
   [[nodiscard]] Result<Reply> call(const Request& request, Deadline deadline,
                                    const CancelToken* cancel = nullptr, OnItem on_item = {},
                                    Millis each = Millis(0)) {
-    CCTL_CHECK(checkTakes(protocol::opOf<Request>()));
+    CCTL_CHECK(checkTakes(protocol::effectOf<Request>()));
     auto payload = exchange(protocol::encodeRequest(request), deadline, cancel, on_item, each);
     if (!payload) return fail(payload.error());
     auto reply = protocol::decodeReply<Reply>(*payload);
@@ -68,7 +68,7 @@ class ShimClient {
   // the link's thread, where it must not block, or before this returns.
   template <typename Reply, typename Request>
   void send(const Request& request, std::function<void(Result<Reply>)> on_reply) {
-    if (const Result<void> takes = checkTakes(protocol::opOf<Request>()); !takes)
+    if (const Result<void> takes = checkTakes(protocol::effectOf<Request>()); !takes)
       return on_reply(fail(takes.error()));
     begin(protocol::encodeRequest(request),
           [host = host_, on_reply = std::move(on_reply)](const Result<std::string>& payload) {
@@ -111,7 +111,7 @@ class ShimClient {
 
  private:
   struct Waiter;
-  [[nodiscard]] Result<void> checkTakes(std::string_view op) const;
+  [[nodiscard]] Result<void> checkTakes(protocol::RequestEffect effect) const;
   [[nodiscard]] Result<std::string> exchange(const std::string& payload, Deadline deadline,
                                              const CancelToken* cancel, const OnItem& on_item,
                                              Millis each);

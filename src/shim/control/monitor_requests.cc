@@ -238,11 +238,10 @@ MonitorRequests::MonitorRequests(Router& router, const Parts& parts, Names& name
       for (Stream* stream : streams_) stream->onNamesChange(service, revision);
     });
   });
-  router.addRaw(protocol::opOf<protocol::PingRequest>(),
-                [](const Json&, const Responder& responder) {
-                  responder.reply("{}");
-                  return KeptRequest();
-                });
+  router.addRaw<protocol::PingRequest>([](const Json&, const Responder& responder) {
+    responder.reply("{}");
+    return KeptRequest();
+  });
   router.add<protocol::WatchRequest>(
       [this](const protocol::WatchRequest&, const Responder& responder) {
         State& state = parts_.host.state;

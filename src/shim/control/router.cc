@@ -4,7 +4,6 @@
 
 #include "base/build.h"
 #include "base/version.h"
-#include "protocol/cluster_facts.h"
 
 namespace cctl::shim {
 
@@ -15,13 +14,13 @@ KeptRequest Router::begin(std::string_view payload, const Responder& responder) 
     return nullptr;
   }
   const auto op = json->is_object() ? json->find("op") : json->end();
-  const auto handler = op != json->end() && op->is_string() ? handlers_.find(op->get<std::string>())
-                                                            : handlers_.end();
-  if (handler != handlers_.end() && isOlderRelease(responder.client(), cluster_release_) &&
-      protocol::isChange(handler->first))
+  const auto route =
+      op != json->end() && op->is_string() ? routes_.find(op->get<std::string>()) : routes_.end();
+  if (route != routes_.end() && isOlderRelease(responder.client(), cluster_release_) &&
+      route->second.effect != protocol::RequestEffect::kNone)
     return reject(responder,
                   {Code::kRefused, upgradeClientText(responder.client(), cluster_release_)});
-  if (handler != handlers_.end()) return handler->second(*json, responder);
+  if (route != routes_.end()) return route->second.handler(*json, responder);
   responder.error(
       {Code::kBadInput, fmt::format("this shim ({}) knows no such operation", kVersion)});
   return nullptr;

@@ -32,7 +32,7 @@ class Router {
   // `handler` takes the decoded request and a Responder, and returns a KeptRequest.
   template <typename T, typename F>
   void add(F handler) {
-    addRaw(protocol::opOf<T>(), [handler](const Json& json, const Responder& responder) {
+    addRaw<T>([handler](const Json& json, const Responder& responder) {
       auto request = protocol::decode<T>(json);
       if (request) return KeptRequest(handler(*request, responder));
       responder.error(request.error().context(fmt::format("request \"{}\"", protocol::opOf<T>())));
@@ -46,7 +46,10 @@ class Router {
       return handler(parts, request, responder);
     });
   }
-  void addRaw(const char* op, Handler handler) { handlers_[op] = std::move(handler); }
+  template <typename T>
+  void addRaw(Handler handler) {
+    routes_[protocol::opOf<T>()] = {std::move(handler), protocol::effectOf<T>()};
+  }
 
   // The changes of a client that is older are refused.
   void setClusterRelease(std::string release) { cluster_release_ = std::move(release); }
@@ -55,7 +58,11 @@ class Router {
   KeptRequest begin(std::string_view payload, const Responder& responder);
 
  private:
-  std::map<std::string, Handler, std::less<>> handlers_;
+  struct Route {
+    Handler handler{};
+    protocol::RequestEffect effect{};
+  };
+  std::map<std::string, Route, std::less<>> routes_;
   std::string cluster_release_;
 };
 
