@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "protocol/acceptor.h"
-#include "protocol/codec.h"
+#include "protocol/define.h"
 
 namespace cctl::protocol {
 
@@ -31,29 +31,24 @@ inline auto enumNames(Refusal) {
                     Name{R::kBadRequest, "bad-request"}};
 }
 
-#define CCTL_ACCEPTOR_FIELDS(Type)                      \
-  template <typename V, typename M>                     \
-  requires std::is_same_v<std::remove_const_t<M>, Type> \
-  void describe(V& v, M& m)
-
-CCTL_ACCEPTOR_FIELDS(RegisterState) {
+CCTL_DESCRIBE(RegisterState) {
   v("revision", m.revision), v("value", m.value), v.maybe("recent", m.recent);
 }
-CCTL_ACCEPTOR_FIELDS(Member) { v("host", m.host), v("acceptor", m.acceptor); }
-CCTL_ACCEPTOR_FIELDS(MemberSet) { v("members", m.members), v.maybe("all", m.all); }
-CCTL_ACCEPTOR_FIELDS(Membership) {
+CCTL_DESCRIBE(Member) { v("host", m.host), v("acceptor", m.acceptor); }
+CCTL_DESCRIBE(MemberSet) { v("members", m.members), v.maybe("all", m.all); }
+CCTL_DESCRIBE(Membership) {
   v("cluster", m.cluster), v("epoch", m.epoch), v("now", m.now), v.maybe("old", m.old);
 }
-CCTL_ACCEPTOR_FIELDS(ListedKey) {
+CCTL_DESCRIBE(ListedKey) {
   v("key", m.key), v.maybe("accepted", m.accepted), v.maybe("present", m.present);
 }
-CCTL_ACCEPTOR_FIELDS(AcceptorRequest) {
+CCTL_DESCRIBE(AcceptorRequest) {
   v("act", m.act), v("id", m.id), v.maybe("acceptor", m.acceptor), v.maybe("epoch", m.epoch),
       v.maybe("forced", m.forced), v.maybe("key", m.key), v.maybe("after", m.after);
   v.maybe("ballot", m.ballot), v.maybe("next", m.next), v.maybe("state", m.state),
       v.maybe("membership", m.membership), v.maybe("digests", m.digests);
 }
-CCTL_ACCEPTOR_FIELDS(AcceptorReply) {
+CCTL_DESCRIBE(AcceptorReply) {
   v("id", m.id), v.maybe("refusal", m.refusal), v.maybe("why", m.why), v("acceptor", m.acceptor),
       v.maybe("epoch", m.epoch), v.maybe("counter", m.counter), v.maybe("promised", m.promised);
   v.maybe("accepted", m.accepted), v.maybe("state", m.state), v.maybe("age", m.age),
@@ -62,6 +57,5 @@ CCTL_ACCEPTOR_FIELDS(AcceptorReply) {
   v.maybe("registers", m.registers), v.maybe("imported", m.imported),
       v.maybe("uncommitted", m.uncommitted), v.maybe("incarnation", m.incarnation);
 }
-#undef CCTL_ACCEPTOR_FIELDS
 
 }  // namespace cctl::protocol

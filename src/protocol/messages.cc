@@ -95,16 +95,10 @@ static auto enumNames(ViewKind) {
 std::string stateName(InstanceState state) { return nameOfEnum(state); }
 std::string eventName(EventKind kind) { return nameOfEnum(kind); }
 
-// One list of fields per message. M is the message, const when written.
-#define CCTL_FIELDS(Type)                               \
-  template <typename V, typename M>                     \
-  requires std::is_same_v<std::remove_const_t<M>, Type> \
-  static void describe([[maybe_unused]] V& v, [[maybe_unused]] M& m)
-
-CCTL_FIELDS(Caller) { v("by", m.by), v("reason", m.reason), v.maybe("token", m.token); }
-CCTL_FIELDS(InstanceRef) { v("service", m.service), v("index", m.index); }
-CCTL_FIELDS(HelloRequest) { v("protocol", m.protocol), v("client", m.client); }
-CCTL_FIELDS(HelloReply) {
+CCTL_DESCRIBE(Caller) { v("by", m.by), v("reason", m.reason), v.maybe("token", m.token); }
+CCTL_DESCRIBE(InstanceRef) { v("service", m.service), v("index", m.index); }
+CCTL_DESCRIBE(HelloRequest) { v("protocol", m.protocol), v("client", m.client); }
+CCTL_DESCRIBE(HelloReply) {
   v("protocol", m.protocol), v("version", m.version), v("digest", m.digest);
   v("cluster", m.cluster), v("host", m.host), v("root", m.root), v.maybe("advertise", m.advertise);
   v("boot_id", m.boot_id), v("acceptor", m.acceptor), v.maybe("membership", m.membership);
@@ -119,79 +113,79 @@ CCTL_FIELDS(HelloReply) {
   v.maybe("root_aliases", m.root_aliases), v.maybe("closed_dir", m.closed_dir);
   v.maybe("cluster_release", m.cluster_release);
 }
-CCTL_FIELDS(ReleaseFile) {
+CCTL_DESCRIBE(ReleaseFile) {
   v("path", m.path), v.maybe("sha256", m.sha256), v.maybe("size", m.size);
   v.maybe("executable", m.executable), v.maybe("link", m.link);
 }
-CCTL_FIELDS(PushRequest) {
+CCTL_DESCRIBE(PushRequest) {
   v("service", m.service), v("version", m.version), v("digest", m.digest), v("files", m.files);
   v.maybe("by", m.by), v.maybe("share", m.share), v.maybe("programs", m.programs),
       v.maybe("private", m.private_paths);
 }
-CCTL_FIELDS(PushNeed) { v("files", m.files); }
-CCTL_FIELDS(PushReply) { v("installed", m.installed), v("received", m.received); }
-CCTL_FIELDS(ReleasesRequest) { v.maybe("service", m.service); }
-CCTL_FIELDS(InstalledRelease) {
+CCTL_DESCRIBE(PushNeed) { v("files", m.files); }
+CCTL_DESCRIBE(PushReply) { v("installed", m.installed), v("received", m.received); }
+CCTL_DESCRIBE(ReleasesRequest) { v.maybe("service", m.service); }
+CCTL_DESCRIBE(InstalledRelease) {
   v("service", m.service), v("version", m.version), v("digest", m.digest);
   v.maybe("installed", m.installed);
 }
-CCTL_FIELDS(VerifyRequest) { v.maybe("service", m.service); }
-CCTL_FIELDS(VerifyItem) {
+CCTL_DESCRIBE(VerifyRequest) { v.maybe("service", m.service); }
+CCTL_DESCRIBE(VerifyItem) {
   v("service", m.service), v("version", m.version), v("digest", m.digest);
   v("problems", m.problems), v.maybe("index", m.index), v.maybe("pid", m.pid);
   v.maybe("exe_sha256", m.exe_sha256);
 }
-CCTL_FIELDS(ReleaseShowRequest) { v("service", m.service), v("version", m.version); }
-CCTL_FIELDS(ReleaseContents) {
+CCTL_DESCRIBE(ReleaseShowRequest) { v("service", m.service), v("version", m.version); }
+CCTL_DESCRIBE(ReleaseContents) {
   v("digest", m.digest), v("files", m.files), v.maybe("signatures", m.signatures);
   v.maybe("programs", m.programs), v.maybe("private", m.private_paths);
 }
-CCTL_FIELDS(SignaturesRequest) {
+CCTL_DESCRIBE(SignaturesRequest) {
   v("service", m.service), v("version", m.version), v("signatures", m.signatures);
 }
-CCTL_FIELDS(ReleaseReadRequest) {
+CCTL_DESCRIBE(ReleaseReadRequest) {
   v("service", m.service), v("version", m.version), v("path", m.path);
 }
-CCTL_FIELDS(PruneRequest) {
+CCTL_DESCRIBE(PruneRequest) {
   v("service", m.service), v.maybe("keep", m.keep), v.maybe("keep_specs", m.keep_specs);
   v.maybe("dry_run", m.dry_run), v("caller", m.caller);
 }
-CCTL_FIELDS(PrunedRelease) {
+CCTL_DESCRIBE(PrunedRelease) {
   v("version", m.version), v("size", m.size), v.maybe("kept_by", m.kept_by);
 }
-CCTL_FIELDS(PruneReply) { v("releases", m.releases), v("specs", m.specs); }
-CCTL_FIELDS(SpecPutRequest) { v("service", m.service), v("digest", m.digest), v("text", m.text); }
-CCTL_FIELDS(SpecGetRequest) { v("service", m.service), v("digest", m.digest); }
-CCTL_FIELDS(SpecText) { v("text", m.text); }
-CCTL_FIELDS(Probe) {
+CCTL_DESCRIBE(PruneReply) { v("releases", m.releases), v("specs", m.specs); }
+CCTL_DESCRIBE(SpecPutRequest) { v("service", m.service), v("digest", m.digest), v("text", m.text); }
+CCTL_DESCRIBE(SpecGetRequest) { v("service", m.service), v("digest", m.digest); }
+CCTL_DESCRIBE(SpecText) { v("text", m.text); }
+CCTL_DESCRIBE(Probe) {
   v("kind", m.kind), v.maybe("port", m.port), v.maybe("path", m.path), v.maybe("argv", m.argv);
   v.maybe("host", m.host), v.maybe("statuses", m.statuses), v.maybe("timeout", m.timeout);
   v.maybe("interval", m.interval), v.maybe("repeats_by_default", m.repeats_by_default);
   v.maybe("awaits_listener", m.awaits_listener);
 }
-CCTL_FIELDS(Liveness) {
+CCTL_DESCRIBE(Liveness) {
   v("probe", m.probe), v("interval", m.interval), v("timeout", m.timeout);
   v("failures", m.failures), v.maybe("patient", m.is_patient);
 }
-CCTL_FIELDS(RestartPolicy) {
+CCTL_DESCRIBE(RestartPolicy) {
   v("when", m.when), v("backoff_min", m.backoff_min), v("backoff_max", m.backoff_max);
   v("limit_count", m.limit_count), v("limit_window", m.limit_window);
   v.maybe("unlimited", m.unlimited), v.maybe("memory_above", m.memory_above);
   v.maybe("memory_for", m.memory_for), v.maybe("retries_slowly", m.retries_slowly);
 }
-CCTL_FIELDS(TimedCommand) { v("argv", m.argv), v("timeout", m.timeout); }
-CCTL_FIELDS(JobSchedule) {
+CCTL_DESCRIBE(TimedCommand) { v("argv", m.argv), v("timeout", m.timeout); }
+CCTL_DESCRIBE(JobSchedule) {
   v("cron", m.cron), v.maybe("time_zone", m.time_zone), v.maybe("timeout", m.timeout);
 }
-CCTL_FIELDS(ConfigFile) { v("path", m.path), v("mode", m.mode), v("content", m.content); }
-CCTL_FIELDS(Link) {
+CCTL_DESCRIBE(ConfigFile) { v("path", m.path), v("mode", m.mode), v("content", m.content); }
+CCTL_DESCRIBE(Link) {
   v("service", m.service), v("name", m.name), v("target", m.target), v("port", m.port);
   v.maybe("instance", m.instance), v("wait", m.wait), v.maybe("local_port", m.local_port);
   v.maybe("inside_port", m.inside_port), v.maybe("port_claim", m.port_claim);
   v.maybe("to_loopback", m.to_loopback), v.maybe("waits_once", m.waits_once);
   v.maybe("fails_if_stopped", m.fails_if_stopped), v.maybe("follows_primary", m.follows_primary);
 }
-CCTL_FIELDS(GenerationSpec) {
+CCTL_DESCRIBE(GenerationSpec) {
   v("service", m.service), v("index", m.index), v("generation", m.generation);
   v("version", m.version), v("release_digest", m.release_digest), v("spec_digest", m.spec_digest);
   v("argv", m.argv), v("env", m.env), v.maybe("user", m.user), v("ports", m.ports);
@@ -220,19 +214,19 @@ CCTL_FIELDS(GenerationSpec) {
   v.maybe("nice", m.scheduling.nice), v.maybe("cpus", m.scheduling.cpus);
   v.maybe("oom_score", m.scheduling.oom_score), v.maybe("pre_stop", m.pre_stop);
 }
-CCTL_FIELDS(PortWish) {
+CCTL_DESCRIBE(PortWish) {
   v("name", m.name), v.maybe("fixed", m.fixed), v.maybe("socket", m.socket), v.maybe("udp", m.udp);
 }
-CCTL_FIELDS(AllocateRequest) {
+CCTL_DESCRIBE(AllocateRequest) {
   v("instance", m.instance), v("ports", m.ports), v("pool_low", m.pool_low);
   v("pool_high", m.pool_high), v.maybe("avoid", m.avoid), v("caller", m.caller);
 }
-CCTL_FIELDS(AllocateReply) {
+CCTL_DESCRIBE(AllocateReply) {
   v("generation", m.generation), v("ports", m.ports), v.maybe("current", m.current);
 }
-CCTL_FIELDS(PrepareRequest) { v("spec", m.spec), v("caller", m.caller); }
-CCTL_FIELDS(GenerationRequest) { v("instance", m.instance), v.maybe("generation", m.generation); }
-CCTL_FIELDS(ExitReport) {
+CCTL_DESCRIBE(PrepareRequest) { v("spec", m.spec), v("caller", m.caller); }
+CCTL_DESCRIBE(GenerationRequest) { v("instance", m.instance), v.maybe("generation", m.generation); }
+CCTL_DESCRIBE(ExitReport) {
   v("pid", m.pid), v.maybe("start_ticks", m.start_ticks), v("at", m.at);
   v.maybe("release_digest", m.release_digest);
   v.maybe("exit_status", m.exit_status), v.maybe("signal", m.signal), v.maybe("core", m.core);
@@ -242,50 +236,50 @@ CCTL_FIELDS(ExitReport) {
   v.maybe("max_rss", m.max_rss), v.maybe("last_lines", m.last_lines);
   v.maybe("out_of_memory", m.out_of_memory), v.maybe("stop_cause", m.stop_cause);
 }
-CCTL_FIELDS(StartRequest) {
+CCTL_DESCRIBE(StartRequest) {
   v("instance", m.instance), v.maybe("generation", m.generation), v("caller", m.caller);
   v.maybe("in_handover", m.in_handover);
 }
-CCTL_FIELDS(StartReply) {
+CCTL_DESCRIBE(StartReply) {
   v("state", m.state), v("generation", m.generation), v("pid", m.pid), v("took", m.took);
   v.maybe("problem", m.problem), v.maybe("health_answer", m.health_answer);
   v.maybe("port_taken", m.port_taken), v.maybe("not_limited", m.not_limited);
   v.maybe("exit", m.exit), v.maybe("cut_save", m.cut_save);
 }
-CCTL_FIELDS(StopRequest) {
+CCTL_DESCRIBE(StopRequest) {
   v("instance", m.instance), v.maybe("generation", m.generation), v("hold", m.hold);
   v("caller", m.caller), v.maybe("back_to", m.back_to), v.maybe("in_handover", m.in_handover);
   v.maybe("after_run", m.after_run);
 }
-CCTL_FIELDS(StopReply) {
+CCTL_DESCRIBE(StopReply) {
   v("stopped", m.stopped), v.maybe("killed", m.killed), v.maybe("ended_run", m.ended_run);
   v.maybe("cut_save", m.cut_save), v.maybe("run_goes_on", m.run_goes_on);
 }
-CCTL_FIELDS(SignalRequest) {
+CCTL_DESCRIBE(SignalRequest) {
   v("instance", m.instance), v("signal", m.signal), v("caller", m.caller);
   v.maybe("reload", m.reload);
 }
-CCTL_FIELDS(ReconfigureRequest) {
+CCTL_DESCRIBE(ReconfigureRequest) {
   v("spec", m.spec), v("caller", m.caller), v.maybe("signal", m.signal);
   v.maybe("tries_checks", m.tries_checks);
 }
-CCTL_FIELDS(ReconfigureReply) { v.maybe("postponed", m.postponed); }
-CCTL_FIELDS(RestartRequest) {
+CCTL_DESCRIBE(ReconfigureReply) { v.maybe("postponed", m.postponed); }
+CCTL_DESCRIBE(RestartRequest) {
   v("instance", m.instance), v("caller", m.caller), v.maybe("files", m.files);
 }
-CCTL_FIELDS(ForgetRequest) {
+CCTL_DESCRIBE(ForgetRequest) {
   v("instance", m.instance), v("caller", m.caller), v.maybe("data_moved", m.data_moved);
 }
-CCTL_FIELDS(FenceRequest) { v("service", m.service), v("caller", m.caller); }
-CCTL_FIELDS(JobRun) {
+CCTL_DESCRIBE(FenceRequest) { v("service", m.service), v("caller", m.caller); }
+CCTL_DESCRIBE(JobRun) {
   v("started", m.started), v("took", m.took), v("succeeded", m.succeeded), v("result", m.result);
 }
-CCTL_FIELDS(JobStatus) {
+CCTL_DESCRIBE(JobStatus) {
   v.maybe("next_run", m.next_run), v.maybe("running_since", m.running_since);
   v.maybe("last_run", m.last_run), v.maybe("missed_run", m.missed_run);
 }
-CCTL_FIELDS(CrashSeries) { v("count", m.count), v("since", m.since); }
-CCTL_FIELDS(BlockedEndpoint) {
+CCTL_DESCRIBE(CrashSeries) { v("count", m.count), v("since", m.since); }
+CCTL_DESCRIBE(BlockedEndpoint) {
   v("service", m.service), v("index", m.index), v("host", m.host), v("text", m.text),
       v("since", m.since);
 }
@@ -297,7 +291,7 @@ CCTL_DESCRIBE(MemberStatus) {
 CCTL_DESCRIBE(FailingCheck) {
   v("failures", m.failures), v("answer", m.answer), v("since", m.since), v("interval", m.interval);
 }
-CCTL_FIELDS(InstanceStatus) {
+CCTL_DESCRIBE(InstanceStatus) {
   v("service", m.service), v("index", m.index), v("generation", m.generation);
   v("version", m.version), v("release_digest", m.release_digest), v("spec_digest", m.spec_digest);
   v("state", m.state), v("current", m.current), v("wanted", m.wanted), v.maybe("remade", m.remade),
@@ -322,13 +316,13 @@ CCTL_FIELDS(InstanceStatus) {
   v.maybe("failing_check", m.failing_check), v.maybe("restart_turn", m.restart_turn);
   v.maybe("backup_turn", m.backup_turn), v.maybe("has_pre_stop", m.has_pre_stop);
 }
-CCTL_FIELDS(LinkStatus) {
+CCTL_DESCRIBE(LinkStatus) {
   v("service", m.service), v("name", m.name), v("target", m.target), v("local_port", m.local_port);
   v("endpoints", m.endpoints), v("open", m.open), v("waiting", m.waiting), v("failed", m.failed);
   v.maybe("problem", m.problem);
 }
-CCTL_FIELDS(StatusRequest) { v.maybe("service", m.service); }
-CCTL_FIELDS(HostStatus) {
+CCTL_DESCRIBE(StatusRequest) { v.maybe("service", m.service); }
+CCTL_DESCRIBE(HostStatus) {
   v("host", m.host), v("now", m.now), v("uptime", m.uptime), v("load1", m.load1), v("cpus", m.cpus);
   v("memory_total", m.memory_total), v("memory_available", m.memory_available);
   v("disk_total", m.disk_total), v("disk_free", m.disk_free), v("shim_version", m.shim_version);
@@ -336,49 +330,49 @@ CCTL_FIELDS(HostStatus) {
   v("shim_since", m.shim_since), v("boot_hook", m.boot_hook), v.maybe("links", m.links);
   v.maybe("disks", m.disks), v.maybe("faults", m.faults);
 }
-CCTL_FIELDS(LogPosition) {
+CCTL_DESCRIBE(LogPosition) {
   v("inode", m.inode), v("offset", m.offset), v.maybe("stem", m.stem);
   v.maybe("after", m.after), v.maybe("time", m.time);
 }
-CCTL_FIELDS(LogsItem) {
+CCTL_DESCRIBE(LogsItem) {
   v("inode", m.inode), v("offset", m.offset), v.maybe("stem", m.stem);
   v.maybe("after", m.after), v.maybe("time", m.time);
   v.maybe("at_present", m.is_at_present), v.maybe("waits", m.waits);
 }
-CCTL_FIELDS(LogsRequest) {
+CCTL_DESCRIBE(LogsRequest) {
   v("instance", m.instance), v("lines", m.lines), v.maybe("follow", m.follow);
   v.maybe("positions", m.positions), v.maybe("from", m.from);
   v.maybe("since", m.since), v.maybe("until", m.until), v.maybe("grep", m.grep);
   v.maybe("masked", m.masked), v.maybe("context", m.context), v.maybe("former", m.former);
   v.maybe("window", m.window), v.maybe("all", m.takes_all);
 }
-CCTL_FIELDS(Event) {
+CCTL_DESCRIBE(Event) {
   v("seq", m.seq), v("at", m.at), v("kind", m.kind), v.maybe("service", m.service);
   v("index", m.index), v.maybe("generation", m.generation), v.maybe("version", m.version);
   v.maybe("pid", m.pid), v.maybe("by", m.by), v.maybe("reason", m.reason), v("text", m.text);
   v.maybe("exit", m.exit), v.maybe("alert", m.alert), v.maybe("job", m.job);
 }
-CCTL_FIELDS(EventsRequest) {
+CCTL_DESCRIBE(EventsRequest) {
   v.maybe("after", m.after), v.maybe("since", m.since), v.maybe("follow", m.follow);
   v.maybe("services", m.services);
 }
-CCTL_FIELDS(CoresRequest) { v.maybe("service", m.service); }
-CCTL_FIELDS(Core) {
+CCTL_DESCRIBE(CoresRequest) { v.maybe("service", m.service); }
+CCTL_DESCRIBE(Core) {
   v("service", m.service), v("index", m.index), v("name", m.name), v("size", m.size), v("at", m.at);
   v.maybe("pid", m.pid), v.maybe("version", m.version), v.maybe("release_digest", m.release_digest);
   v.maybe("executable", m.executable), v.maybe("signal", m.signal);
   v.maybe("truncated", m.truncated), v.maybe("full_size", m.full_size);
   v.maybe("is_report", m.is_report);
 }
-CCTL_FIELDS(CoreReadRequest) { v("instance", m.instance), v("name", m.name); }
-CCTL_FIELDS(DoctorRequest) {}
-CCTL_FIELDS(TcpListener) { v("address", m.address), v("port", m.port); }
-CCTL_FIELDS(InstanceExam) {
+CCTL_DESCRIBE(CoreReadRequest) { v("instance", m.instance), v("name", m.name); }
+CCTL_DESCRIBE(DoctorRequest) {}
+CCTL_DESCRIBE(TcpListener) { v("address", m.address), v("port", m.port); }
+CCTL_DESCRIBE(InstanceExam) {
   v("service", m.service), v("index", m.index), v.maybe("replaced_files", m.replaced_files);
   v.maybe("ipc_user", m.ipc_user), v.maybe("memory_limit", m.memory_limit);
   v.maybe("swapped", m.swapped);
 }
-CCTL_FIELDS(DoctorReply) {
+CCTL_DESCRIBE(DoctorReply) {
   v.maybe("core_collector", m.core_collector), v.maybe("collector_limit", m.collector_limit);
   v.maybe("has_fapolicyd", m.has_fapolicyd), v.maybe("instances", m.instances);
   v.maybe("lacks_restic", m.lacks_restic), v.maybe("repairs", m.repairs);
@@ -396,54 +390,54 @@ CCTL_FIELDS(DoctorReply) {
   v.maybe("disks", m.disks);
   v.maybe("guarded_ports", m.guarded_ports);
 }
-CCTL_FIELDS(ConnectionsRequest) {
+CCTL_DESCRIBE(ConnectionsRequest) {
   v.maybe("queued", m.counts_queued);
   v.maybe("service", m.service), v.maybe("index", m.index), v.maybe("generation", m.generation);
   v.maybe("to", m.to), v("most", m.most);
 }
-CCTL_FIELDS(TcpConnection) {
+CCTL_DESCRIBE(TcpConnection) {
   v.maybe("service", m.service), v.maybe("index", m.index), v.maybe("generation", m.generation);
   v.maybe("port", m.port), v("local", m.local), v("peer", m.peer), v("state", m.state);
   v.maybe("pid", m.pid), v.maybe("command", m.command);
 }
-CCTL_FIELDS(ConnectionsReply) {
+CCTL_DESCRIBE(ConnectionsReply) {
   v("total", m.total), v.maybe("queued", m.queued), v.maybe("unanswered", m.unanswered);
 }
-CCTL_FIELDS(PortsRequest) { v("ports", m.ports), v.maybe("udp", m.udp); }
-CCTL_FIELDS(PortsReply) { v.maybe("taken", m.taken); }
-CCTL_FIELDS(ReachRequest) {
+CCTL_DESCRIBE(PortsRequest) { v("ports", m.ports), v.maybe("udp", m.udp); }
+CCTL_DESCRIBE(PortsReply) { v.maybe("taken", m.taken); }
+CCTL_DESCRIBE(ReachRequest) {
   v("address", m.address), v("ports", m.ports), v.maybe("host", m.host), v.maybe("path", m.path);
 }
-CCTL_FIELDS(ReachReply) { v.maybe("answering", m.answering), v.maybe("status", m.status); }
-CCTL_FIELDS(Hook) { v("on", m.on), v("argv", m.argv); }
-CCTL_FIELDS(HooksRequest) { v("hooks", m.hooks), v.maybe("by", m.by); }
-CCTL_FIELDS(View) {
+CCTL_DESCRIBE(ReachReply) { v.maybe("answering", m.answering), v.maybe("status", m.status); }
+CCTL_DESCRIBE(Hook) { v("on", m.on), v("argv", m.argv); }
+CCTL_DESCRIBE(HooksRequest) { v("hooks", m.hooks), v.maybe("by", m.by); }
+CCTL_DESCRIBE(View) {
   v("kind", m.kind), v("path", m.path), v.maybe("services", m.services);
   v.maybe("port", m.port), v.maybe("name", m.name), v.maybe("servers", m.servers);
   v.maybe("labels", m.labels), v.maybe("reload", m.reload);
 }
-CCTL_FIELDS(ViewsRequest) { v("views", m.views), v.maybe("by", m.by); }
-CCTL_FIELDS(SettingsRequest) {}
-CCTL_FIELDS(SettingsReply) {
+CCTL_DESCRIBE(ViewsRequest) { v("views", m.views), v.maybe("by", m.by); }
+CCTL_DESCRIBE(SettingsRequest) {}
+CCTL_DESCRIBE(SettingsReply) {
   v("hooks", m.hooks), v("views", m.views), v.maybe("view_problems", m.view_problems);
   v.maybe("views_busy", m.views_busy);
 }
-CCTL_FIELDS(StaleViewsRequest) { v("service", m.service); }
-CCTL_FIELDS(StaleViewsReply) {
+CCTL_DESCRIBE(StaleViewsRequest) { v("service", m.service); }
+CCTL_DESCRIBE(StaleViewsReply) {
   v.maybe("stale", m.stale), v.maybe("broken", m.broken), v.maybe("busy", m.busy);
 }
-CCTL_FIELDS(NamedService) {
+CCTL_DESCRIBE(NamedService) {
   v("service", m.service), v("revision", m.revision), v("endpoints", m.endpoints);
 }
-CCTL_FIELDS(NamesPushRequest) { v("services", m.services); }
-CCTL_FIELDS(NamesReply) { v("generation", m.generation), v("services", m.services); }
-CCTL_FIELDS(NamesRequest) {
+CCTL_DESCRIBE(NamesPushRequest) { v("services", m.services); }
+CCTL_DESCRIBE(NamesReply) { v("generation", m.generation), v("services", m.services); }
+CCTL_DESCRIBE(NamesRequest) {
   v.maybe("service", m.service), v.maybe("revisions", m.revisions), v.maybe("intact", m.intact);
 }
-CCTL_FIELDS(ShutdownRequest) {
+CCTL_DESCRIBE(ShutdownRequest) {
   v.maybe("stop_services", m.stop_services), v.maybe("replace", m.replace), v("caller", m.caller);
 }
-CCTL_FIELDS(Empty) {}
+CCTL_DESCRIBE(Empty) {}
 
 #undef CCTL_FIELDS
 

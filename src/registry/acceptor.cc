@@ -28,9 +28,7 @@ struct Body {
   RegisterState state;
 };
 
-template <typename V, typename M>
-requires std::is_same_v<std::remove_const_t<M>, Body>
-void describe(V& v, M& m) {
+CCTL_DESCRIBE(Body) {
   v.maybe("uuid", m.uuid), v.maybe("membership", m.membership), v.maybe("key", m.key),
       v.maybe("promised", m.promised), v.maybe("accepted", m.accepted), v.maybe("state", m.state);
 }

@@ -4,13 +4,10 @@
 
 #include "base/stored_format.h"
 #include "model/core/utf8.h"
-#include "protocol/codec.h"
+#include "protocol/define.h"
 #include "serve/alerts/deliveries.h"
 
 namespace cctl::serve {
-
-template <typename T, typename Struct>
-concept Either = std::same_as<std::remove_const_t<T>, Struct>;
 
 struct StoredAlerts {
   int format = 1;
@@ -22,73 +19,73 @@ struct StoredSilences {
   std::vector<Silence> silences{};
 };
 
-void describe(auto& field, Either<Alert> auto& alert) {
-  field("id", alert.id);
-  field("event", alert.event);
-  field.maybe("host", alert.host);
-  field.maybe("service", alert.service);
-  field("text", alert.text);
-  field("at", alert.at);
-  field.maybe("resolved", alert.resolved);
-  field.maybe("lines", alert.lines);
-  field.maybe("critical", alert.critical);
-  field.maybe("had_other_severity", alert.had_other_severity);
-  field.maybe("rises", alert.rises);
+CCTL_DESCRIBE(Alert) {
+  v("id", m.id);
+  v("event", m.event);
+  v.maybe("host", m.host);
+  v.maybe("service", m.service);
+  v("text", m.text);
+  v("at", m.at);
+  v.maybe("resolved", m.resolved);
+  v.maybe("lines", m.lines);
+  v.maybe("critical", m.critical);
+  v.maybe("had_other_severity", m.had_other_severity);
+  v.maybe("rises", m.rises);
 }
 
-void describe(auto& field, Either<OpenAlert> auto& open) {
-  field("alert", open.alert);
-  field.maybe("variant", open.variant);
-  field.maybe("notified", open.notified);
-  field.maybe("instances", open.instances);
-  field.maybe("incident", open.incident);
-  field.maybe("stable_after", open.stable_after);
-  field.maybe("ended", open.ended);
-  field.maybe("critical", open.alert.critical);  // where leaders up to 0.10.0 have it
-  field.maybe("message", open.message);
-  field.maybe("accepted", open.accepted);
-  field.maybe("has_unanswered", open.news.has_unanswered);
-  field.maybe("failover_has_failed", open.news.failover_has_failed);
+CCTL_DESCRIBE(OpenAlert) {
+  v("alert", m.alert);
+  v.maybe("variant", m.variant);
+  v.maybe("notified", m.notified);
+  v.maybe("instances", m.instances);
+  v.maybe("incident", m.incident);
+  v.maybe("stable_after", m.stable_after);
+  v.maybe("ended", m.ended);
+  v.maybe("critical", m.alert.critical);  // where leaders up to 0.10.0 have it
+  v.maybe("message", m.message);
+  v.maybe("accepted", m.accepted);
+  v.maybe("has_unanswered", m.news.has_unanswered);
+  v.maybe("failover_has_failed", m.news.failover_has_failed);
 }
 
-void describe(auto& field, Either<PendingAlert> auto& pending) {
-  field("alert", pending.alert);
-  field("targets", pending.targets);
-  field.maybe("holders", pending.holders);
-  field.maybe("not_before", pending.not_before);
-  field.maybe("dropped", pending.dropped);
+CCTL_DESCRIBE(PendingAlert) {
+  v("alert", m.alert);
+  v("targets", m.targets);
+  v.maybe("holders", m.holders);
+  v.maybe("not_before", m.not_before);
+  v.maybe("dropped", m.dropped);
 }
 
-void describe(auto& field, Either<FailingTarget> auto& target) {
-  field("name", target.name);
-  field("error", target.error);
-  field("since", target.since);
-  field.maybe("dropped", target.dropped);
+CCTL_DESCRIBE(FailingTarget) {
+  v("name", m.name);
+  v("error", m.error);
+  v("since", m.since);
+  v.maybe("dropped", m.dropped);
 }
 
-void describe(auto& field, Either<StoredAlerts> auto& stored) {
-  field("format", stored.format);
-  field("floor", stored.state.floor);
-  field("seen", stored.state.seen);
-  field("open", stored.state.open);
-  field("outbox", stored.state.outbox);
-  field.maybe("failing", stored.state.failing);
-  field.maybe("records_acceptance", stored.records_acceptance);
+CCTL_DESCRIBE(StoredAlerts) {
+  v("format", m.format);
+  v("floor", m.state.floor);
+  v("seen", m.state.seen);
+  v("open", m.state.open);
+  v("outbox", m.state.outbox);
+  v.maybe("failing", m.state.failing);
+  v.maybe("records_acceptance", m.records_acceptance);
 }
 
-void describe(auto& field, Either<Silence> auto& silence) {
-  field("id", silence.id);
-  field("event", silence.event);
-  field("host", silence.host);
-  field("service", silence.service);
-  field("until", silence.until);
-  field("by", silence.by);
-  field("reason", silence.reason);
+CCTL_DESCRIBE(Silence) {
+  v("id", m.id);
+  v("event", m.event);
+  v("host", m.host);
+  v("service", m.service);
+  v("until", m.until);
+  v("by", m.by);
+  v("reason", m.reason);
 }
 
-void describe(auto& field, Either<StoredSilences> auto& stored) {
-  field("format", stored.format);
-  field("silences", stored.silences);
+CCTL_DESCRIBE(StoredSilences) {
+  v("format", m.format);
+  v("silences", m.silences);
 }
 
 namespace {

@@ -8,7 +8,7 @@
 #include <cstdio>
 
 #include "base/stored_format.h"
-#include "protocol/codec.h"
+#include "protocol/define.h"
 #include "shim/os/sealed_file.h"
 
 namespace cctl::shim {
@@ -21,23 +21,17 @@ static constexpr Millis kRetryDelay{5000};
 static constexpr Millis kTrimDelay{500};
 static constexpr Millis kGivenUp{60'000};  // longer than clusterctl waits for any one answer
 
-// Found by the field visitors of protocol/codec.h. M is the record, const when written.
-#define CCTL_FIELDS(Type)                               \
-  template <typename V, typename M>                     \
-  requires std::is_same_v<std::remove_const_t<M>, Type> \
-  static void describe(V& v, M& m)
-
-CCTL_FIELDS(ProcessRecord) {
+CCTL_DESCRIBE(ProcessRecord) {
   v("pid", m.pid), v("start_ticks", m.start_ticks), v("started", m.started), v("ready", m.ready);
   v("out_pipe", m.out_pipe), v("err_pipe", m.err_pipe);
   v.maybe("not_limited", m.not_limited), v.maybe("status_text", m.status_text);
   v.maybe("given_up", m.given_up), v.maybe("restarting", m.restarting);
   v.maybe("pre_start", m.pre_start), v.maybe("postponed", m.postponed), v.maybe("needs", m.needs);
 }
-CCTL_FIELDS(BackoffMemory) {
+CCTL_DESCRIBE(BackoffMemory) {
   v("restarts", m.restarts), v("waited", m.waited), v("consecutive", m.consecutive);
 }
-CCTL_FIELDS(GenerationRecord) {
+CCTL_DESCRIBE(GenerationRecord) {
   v("generation", m.generation), v("ports", m.ports);
   v.maybe("sockets", m.sockets), v("prepared", m.prepared), v("up", m.up);
   v("was_ready", m.was_ready), v("restarts", m.restarts), v.maybe("backoff", m.backoff);
@@ -47,17 +41,17 @@ CCTL_FIELDS(GenerationRecord) {
   v("since", m.since), v.maybe("process", m.process), v("last_exit", m.last_exit);
   v.maybe("finishes_run", m.finishes_run);
 }
-CCTL_FIELDS(JobRecord) {
+CCTL_DESCRIBE(JobRecord) {
   v("handled_until", m.handled_until), v.maybe("running_since", m.running_since);
   v("last_run", m.last_run), v.maybe("missed_run", m.missed_run);
 }
-CCTL_FIELDS(InstanceRecord) {
+CCTL_DESCRIBE(InstanceRecord) {
   v("service", m.ref.service), v("index", m.ref.index), v("current", m.current);
   v("next_generation", m.next_generation), v("held", m.held), v.maybe("held_by", m.held_by);
   v.maybe("remade", m.remade), v.maybe("job", m.job);
   v("generations", m.generations);
 }
-CCTL_FIELDS(StateData) {
+CCTL_DESCRIBE(StateData) {
   v("boot_id", m.boot_id), v("tokens", m.tokens), v.maybe("alerts_settled", m.alerts_settled);
   v("instances", m.instances), v.maybe("watched", m.watched);
 }
