@@ -17,7 +17,6 @@
 #include "protocol/containers.h"
 #include "protocol/frame.h"
 #include "protocol/links.h"
-#include "protocol/tmp_dir.h"
 #include "registry/acceptor.h"
 
 namespace cctl::ops {
@@ -317,6 +316,11 @@ static Result<OneOffRendering> renderWithHooks(const HostConnection& host,
   spec.private_files = !secretsInFacts(spec.facts).empty();
   if (input.manifest->backup && input.context != nullptr) {
     CCTL_TRY(spec.backup, encodeBackup(input, rendered));
+  } else if (input.known_backup != nullptr && input.manifest->backup &&
+             input.manifest->backup->database.empty()) {
+    spec.backup = *input.known_backup;
+    spec.backup->dump = rendered.dump;
+    spec.backup->load = rendered.load;
   }
   storeLinks(std::move(links), spec);
   CCTL_CHECK(checkGenerationSize(spec));
@@ -386,7 +390,7 @@ Result<Difference> compareWithToday(const HostConnection& host, const Generation
   Difference found = differenceOf(running, fresh);
   for (const ConfigFile& file : input.manifest->config)
     if (!file.reloads && std::ranges::count(found.files, file.path, &FileDifference::path) > 0)
-      found.config_only = false;
+      found.takes = Takes::kNewProcess;
   return found;
 }
 
