@@ -350,6 +350,27 @@ Result<OneOffRendering> renderOneOff(const HostConnection& host, GenerationReque
   return rendering;
 }
 
+Result<protocol::GenerationSpec> renderBeside(const HostConnection& host,
+                                              GenerationRequestInput input,
+                                              const protocol::GenerationSpec& running) {
+  const auto has_running_texts = [&](const protocol::GenerationSpec& one) {
+    return one.config == running.config && one.argv == running.argv && one.env == running.env;
+  };
+  CCTL_TRY(protocol::GenerationSpec fresh, renderGeneration(host, input));
+  if (has_running_texts(fresh) || running.version != fresh.version ||
+      input.manifest->defaults < Defaults::kCurrent)
+    return fresh;
+  Manifest as_before = *input.manifest;
+  as_before.defaults = Defaults::kOf0_12;
+  input.manifest = &as_before;
+  if (const auto older = renderGeneration(host, input); older && has_running_texts(*older)) {
+    fresh.config = running.config;
+    fresh.argv = running.argv;
+    fresh.env = running.env;
+  }
+  return fresh;
+}
+
 Result<protocol::GenerationSpec> renderToday(const HostConnection& host,
                                              GenerationRequestInput input,
                                              const protocol::GenerationSpec& running) {
@@ -368,7 +389,7 @@ Result<protocol::GenerationSpec> renderToday(const HostConnection& host,
     if (const auto problem = checkEndpointSize(*input.inventory, *input.manifest, input.version,
                                                host.published_address))
       return fail(toError({*problem}));
-  CCTL_TRY(protocol::GenerationSpec fresh, renderGeneration(host, input));
+  CCTL_TRY(protocol::GenerationSpec fresh, renderBeside(host, input, running));
   addSecretsOfRunning(input, host.name, running, fresh);
   // Naming the user that it has changes nothing.
   if (!running.service.empty() && !running.container && !fresh.container &&

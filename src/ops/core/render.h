@@ -86,6 +86,12 @@ struct OneOffRendering {
 [[nodiscard]] Result<OneOffRendering> renderOneOff(const HostConnection& host,
                                                    GenerationRequestInput input, DeployHooks hooks);
 
+// renderGeneration(), for an instance that runs. It keeps the empty lines that 0.12.0 has left for
+// sections, as long as nothing else in its texts changes, so that they alone restart no process.
+[[nodiscard]] Result<protocol::GenerationSpec> renderBeside(const HostConnection& host,
+                                                            GenerationRequestInput input,
+                                                            const protocol::GenerationSpec& running);
+
 // What would be rendered now with the number and ports of what runs.
 [[nodiscard]] Result<protocol::GenerationSpec> renderToday(const HostConnection& host,
                                                            GenerationRequestInput input,

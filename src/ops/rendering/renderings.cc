@@ -41,7 +41,7 @@ Result<protocol::GenerationSpec> renderAgain(Operation& operation, const Manifes
   input.members = &members;
   if (running.backup && !running.backup->only_restores) input.known_backup = &*running.backup;
   CCTL_TRY(const HostConnection* connection, operation.fleet.await(host));
-  CCTL_TRY(protocol::GenerationSpec fresh, renderGeneration(*connection, input));
+  CCTL_TRY(protocol::GenerationSpec fresh, renderBeside(*connection, input, running));
   std::set<std::string> secrets(fresh.secrets.begin(), fresh.secrets.end());
   secrets.insert(running.secrets.begin(), running.secrets.end());
   fresh.secrets.assign(secrets.begin(), secrets.end());
