@@ -29,6 +29,7 @@
 #include "ops/ingress/ingress_checks.h"
 #include "ops/placement/placement_risks.h"
 #include "ops/queries/past_clients.h"
+#include "ops/rendering/unrecorded_version.h"
 #include "ops/serving_checks/peers.h"
 #include "ops/state/read_sets.h"
 
@@ -118,6 +119,12 @@ Result<void> observeOrigin(Operation& operation, const Wanted& all, const Wanted
     seen.other_changes = changesBesideVersion(operation, wanted, intent);
     CCTL_TRY(seen.is_older_release, isOlderThanDeployed(operation, wanted, desired));
     seen.foreign_values = findForeignValues(operation, wanted, desired);
+  }
+  if (wanted.is_of_apply && !wanted.names_version) {
+    CCTL_TRY(const std::string version, findUnrecordedVersion(operation, seen.planned.snapshot));
+    if (!version.empty())
+      return fail(Code::kStalePlan, "{}: nothing was changed: {}", wanted.service,
+                  describeUnrecordedVersion(*wanted.inventory, seen.planned.snapshot, version));
   }
   seen.newcomers_secrets =
       describeSecretsOfNewcomer(operation, wanted, intent.setting.context->secrets);

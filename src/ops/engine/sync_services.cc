@@ -8,6 +8,7 @@
 #include "ops/core/operation.h"
 #include "ops/engine/dependants.h"
 #include "ops/rendering/deployed.h"
+#include "ops/rendering/unrecorded_version.h"
 #include "ops/state/supervision.h"
 
 namespace cctl::ops {
@@ -33,7 +34,15 @@ void warnOfRemaining(Operation& operation, const Snapshot& snapshot, const Recon
     if (extent != Extent::kCommand) operation.events.warning(snapshot.service.str(), left);
     return;
   }
+  const bool has_outdated = std::ranges::contains(done.remaining, Wrong::kOutdated, &Drift::kind);
+  const std::string unrecorded = extent != Extent::kCommand && has_outdated
+                                     ? findUnrecordedVersion(operation, snapshot).value_or("")
+                                     : "";
+  if (!unrecorded.empty())
+    operation.warnOnce(snapshot.service.str(),
+                       describeUnrecordedVersion(operation.inventory(), snapshot, unrecorded));
   for (const Drift& one : done.remaining) {
+    if (one.kind == Wrong::kOutdated && !unrecorded.empty()) continue;
     const bool is_left = one.kind == Wrong::kOrphan && desired.left_on.contains(one.host.str()) &&
                          extent != Extent::kDrySync;
     const bool is_news = one.kind == Wrong::kInterrupted
@@ -54,10 +63,10 @@ void warnOfRemaining(Operation& operation, const Snapshot& snapshot, const Recon
         one.endpoint->version.str() != desired.version)
       operation.warnOnce(
           snapshot.service.str(),
-          fmt::format(
-              "{0} runs, and the registry knows of {1} only: it has missed a deploy. "
-              "'clusterctl deploy {2} {0}' tells it; 'clusterctl apply {2}' goes back to {1}",
-              one.endpoint->version, desired.version, snapshot.service));
+          fmt::format("{0} runs, and the registry knows of {1} only: it has missed a deploy. "
+                      "'clusterctl deploy {2} {0}' tells it; 'clusterctl apply {2} --set {2}={1}' "
+                      "goes back",
+                      one.endpoint->version, desired.version, snapshot.service));
 }
 
 void addToSynced(const Snapshot& snapshot, const Reconciled& done, Extent extent,

@@ -1,0 +1,33 @@
+#include "ops/rendering/unrecorded_version.h"
+
+#include <algorithm>
+#include <set>
+
+namespace cctl::ops {
+
+Result<std::string> findUnrecordedVersion(Operation& operation, const Snapshot& snapshot) {
+  const Desired& desired = snapshot.desired;
+  if (desired.spec_digest.empty()) return "";
+  std::set<std::string> known{desired.version, desired.rolling_to};
+  for (const GoodSpec& good : desired.good) known.insert(good.version);
+  for (const auto& [host, state] : snapshot.hosts)
+    for (const protocol::InstanceStatus& one : state.instances) {
+      if (!one.current || !one.wanted || !known.insert(one.version).second) continue;
+      CCTL_TRY(const auto digest,
+               readReleaseDigest(operation.registers, snapshot.service, Version(one.version)));
+      if (!digest && one.version != kSystemVersion) return one.version;
+    }
+  return "";
+}
+
+std::string describeUnrecordedVersion(const Inventory& inventory, const Snapshot& snapshot,
+                                      const std::string& version) {
+  return fmt::format(
+      "a host runs {1}, of which the registry has no record, so the registry has missed a deploy; "
+      "'clusterctl deploy {0} {1}' keeps that version, and 'clusterctl apply {0} --set {0}={2}' "
+      "goes "
+      "back to {2}",
+      inventory.applicationOf(snapshot.service), version, snapshot.desired.version);
+}
+
+}  // namespace cctl::ops
