@@ -5,8 +5,10 @@
 #include "model/config/dependency_graph.h"
 #include "ops/change/observe_intent.h"
 #include "ops/core/probe.h"
+#include "ops/ports/dead_address.h"
 #include "ops/ports/exposure.h"
 #include "ops/ports/outside_check.h"
+#include "ops/ports/reachability.h"
 #include "release/release_store.h"
 
 namespace cctl::ops {
@@ -85,6 +87,18 @@ void warnOfExposedPorts(Operation& operation, const WantedService& wanted, const
       internal.insert(target);
   for (const Manifest* manifest : internal)
     std::ignore = warnIfExposed(operation, *manifest);  // the deploy itself has succeeded
+}
+
+std::optional<InstanceFailure> findDeadAddress(Operation& operation, const Planned& planned) {
+  const Manifest& manifest = planned.intent.manifest();
+  if (!planned.snapshot.desired.version.empty() || !wereAllPortsSilent(operation, manifest))
+    return std::nullopt;
+  const auto published = readEndpoints(operation.registers, manifest.service);
+  if (!published || published->endpoints.empty()) return std::nullopt;
+  const Endpoint& first = published->endpoints.front();
+  std::string why = whyAddressIsDead(operation, manifest, first);
+  if (why.empty()) return std::nullopt;
+  return InstanceFailure{first.instance, first.host, std::move(why)};
 }
 
 void warnOfClosedPorts(Operation& operation, const WantedService& wanted, const Intent& intent) {

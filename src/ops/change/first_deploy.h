@@ -16,4 +16,7 @@ void warnOfExposedPorts(Operation& operation, const WantedService& wanted, const
 // After the rollout: about the ports that visitors should reach, and this machine does not.
 void warnOfClosedPorts(Operation& operation, const WantedService& wanted, const Intent& intent);
 
+// After a first rollout: the failure of an instance that no client can reach. One stands for all.
+std::optional<InstanceFailure> findDeadAddress(Operation& operation, const Planned& planned);
+
 }  // namespace cctl::ops

@@ -10,10 +10,6 @@ namespace {
 
 using PortNumbers = std::set<int>;
 
-bool isOnLoopback(const std::string& address) {
-  return address.starts_with("127.") || address == "::1";
-}
-
 int numberForProgram(const Manifest& manifest, const Endpoint& endpoint, const std::string& name) {
   if (!endpoint.ports.contains(name)) return 0;
   return manifest.hasPrivateNetwork() ? manifest.container->inside_ports.at(name)
@@ -86,6 +82,10 @@ std::string hintAtPort(const Manifest& manifest, const Endpoint& endpoint, const
 }
 
 }  // namespace
+
+bool isOnLoopback(const std::string& address) {
+  return address.starts_with("127.") || address == "::1";
+}
 
 PortHints hintsAtPorts(const Manifest& manifest, const Endpoint& endpoint,
                        const std::vector<protocol::ProgramListener>& listeners) {

@@ -7,6 +7,8 @@
 
 namespace cctl::ops {
 
+bool isOnLoopback(const std::string& address);
+
 // By the name of each port that clients could not reach at `endpoint`: where the program listens
 // instead, and what to write. A program that listens nowhere yet gets no hint.
 using PortHints = std::map<std::string, std::string>;

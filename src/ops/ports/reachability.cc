@@ -69,6 +69,16 @@ std::string explainSilentPort(Operation& operation, const Manifest& manifest,
 
 }  // namespace
 
+static std::string silentPortKey(const Manifest& manifest, const std::string& port) {
+  return fmt::format("{} port {}", manifest.service, port);
+}
+
+bool wereAllPortsSilent(Operation& operation, const Manifest& manifest) {
+  return !manifest.ports.empty() && std::ranges::none_of(manifest.ports, [&](const Port& port) {
+    return operation.reported->isNew(silentPortKey(manifest, port.name));
+  });
+}
+
 std::set<std::string> answeringPorts(Operation& operation, const std::vector<Endpoint>& published) {
   std::set<std::string> answering, refusing;
   const auto silent = forEachOf<std::set<std::string>>(
@@ -105,9 +115,7 @@ std::map<Placed, std::string> checkReachable(Operation& operation, const Manifes
   for (size_t i = 0; i < fresh.size(); ++i) {
     // Ignore a host that does not answer. The rollout notices its loss by itself.
     for (const std::string& name : silent[i].value_or(std::set<std::string>())) {
-      if (!answered(name) &&
-          !operation.reported->isNew(fmt::format("{} port {}", manifest.service, name)))
-        continue;
+      if (!answered(name) && !operation.reported->isNew(silentPortKey(manifest, name))) continue;
       const std::string text =
           fmt::format("port {} accepts no connection at the published address {}:{}; {}", name,
                       fresh[i].address, fresh[i].ports.at(name),

@@ -30,6 +30,9 @@ std::map<Placed, std::string> checkReachable(Operation& operation, const Manifes
                                              const std::vector<Endpoint>& fresh,
                                              const std::set<std::string>& answering);
 
+// After the rollout: whether checkReachable() has warned of each of the manifest's ports.
+bool wereAllPortsSilent(Operation& operation, const Manifest& manifest);
+
 // The names of the ports that the manifest's routes lead to.
 std::set<std::string> routedPorts(const Manifest& manifest);
 
