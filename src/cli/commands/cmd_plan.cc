@@ -372,6 +372,13 @@ int applyExitCode(const ops::ApplyOutcome& outcome, const ops::Proposal& plan) {
 struct OtherFindings {
   bool still_differs = false;
   ops::RevokedKey revoked_key = ops::RevokedKey::kNone;
+  std::set<std::string> kept_secrets{};  // whose values in the checkout were not applied
+  bool has_other_edits = false;
+
+  Json addedTo(Json json) const {
+    json["kept_secrets"] = kept_secrets;
+    return json;
+  }
 
   int exitCode(int of_services) const { return withRevokedKey(revoked_key, of_services); }
 };
@@ -383,7 +390,7 @@ Result<int> reportApplied(Context& context, const ops::ApplyOutcome& outcome,
   warnMissed(context, outcome.propagation.missed);
   if (context.json()) {
     context.printJson(
-        withPropagation(outcome.propagation, appliedJson(context, outcome, plan, exit_code)));
+        withPropagation(outcome.propagation, other.addedTo(appliedJson(context, outcome, plan, exit_code))));
     return exit_code;
   }
   std::string text;
@@ -425,10 +432,12 @@ int reportNothing(Context& context, const ops::Propagation& propagation, ops::Pr
                   const OtherFindings& other) {
   warnMissed(context, propagation.missed);
   if (!context.globals().dry_run) plan.settings.clear();  // they have been pushed
-  const int exit_code =
-      withPropagation(propagation, other.exitCode(leavesOut(plan) ? kExitUnreachable : kExitOk));
+  // The secret may be all that the command was for.
+  const bool is_refused = !other.kept_secrets.empty() && !other.has_other_edits;
+  const int of_services = is_refused ? kExitStalePlan : leavesOut(plan) ? kExitUnreachable : kExitOk;
+  const int exit_code = withPropagation(propagation, other.exitCode(of_services));
   if (context.json()) {
-    context.printJson(withPropagation(propagation, appliedJson(context, {}, plan, exit_code)));
+    context.printJson(withPropagation(propagation, other.addedTo(appliedJson(context, {}, plan, exit_code))));
     return exit_code;
   }
   std::string text = clusterText(context, plan);
@@ -496,7 +505,9 @@ Result<int> runApply(Context& context, PlanOptions options) {
            applyOtherInputs(context, outcome.proposal, !request.service, request.dry_run));
   const ops::RevokedKey revoked_key = ops::warnOfSignerDrift(*operation);
   const OtherFindings other{.still_differs = has_other_edits || operation->checkout->has_yielded,
-                            .revoked_key = request.dry_run ? ops::RevokedKey::kNone : revoked_key};
+                            .revoked_key = request.dry_run ? ops::RevokedKey::kNone : revoked_key,
+ .kept_secrets = operation->checkout->kept_secrets,
+ .has_other_edits = has_other_edits};
   if (outcome.proposal.empty())
     return reportNothing(context, outcome.propagation, outcome.proposal, other);
   if (request.dry_run) showClientsOfRemoved(context, *operation, outcome.proposal);
