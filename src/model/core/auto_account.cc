@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include <charconv>
 #include "base/digest.h"
 #include "model/core/container.h"
 
@@ -11,6 +12,14 @@ namespace cctl {
 std::string autoAccount(std::string_view cluster, std::string_view application) {
   return fmt::format("cc-{:.20}-{:.8}", application,
                      sha256Hex(fmt::format("{}/{}", cluster, application)));
+}
+
+// Below the IDs of containers, and above those that systemd reserves for user namespaces.
+uint32_t preferredIdOf(std::string_view account) {
+  uint32_t hash = 0;
+  const std::string digest = sha256Hex(account);
+  std::from_chars(digest.data(), digest.data() + 8, hash, 16);
+  return 1'880'000'000 + hash % 20'000'000;
 }
 
 uint32_t autoId(std::string_view application) {

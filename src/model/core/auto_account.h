@@ -14,7 +14,10 @@ inline bool isAutoAccount(std::string_view name) {
   const size_t dash = name.find_last_not_of("0123456789abcdef");
   return name.starts_with("cc-") && dash > 3 && name[dash] == '-' && name.size() == dash + 9;
 }
-// The same for a container: its user and group ID; see containerUser().
+// The user and group ID that a new account of that name takes, if it is free. Files on NFS or on a
+// reattached disk then have the same owner on every host.
+uint32_t preferredIdOf(std::string_view account);
+// For a container: its user and group ID; see containerUser().
 uint32_t autoId(std::string_view application);
 bool isAutoId(uint32_t id);
 

@@ -8,8 +8,8 @@
 
 namespace cctl::shim {
 
-// Does nothing for any other kind of name, or if the account exists. The `uid` 0 stands for any. It
-// blocks.
+// Does nothing for any other kind of name, or if the account exists. The `uid` 0 stands for the one
+// that follows from the name, or else any. It blocks.
 [[nodiscard]] Result<void> ensureAutoAccount(const std::string& name, uint32_t uid = 0);
 
 }  // namespace cctl::shim
