@@ -131,8 +131,9 @@ KeptRequest onEndStop(const Parts& parts, const protocol::EndStopRequest& reques
 
 KeptRequest onPreStop(const Parts& parts, const protocol::PreStopRequest& request,
                       const Responder& responder) {
-  parts.supervisor.preStop(request, answer<Empty>(responder));
-  return std::make_shared<Heartbeat>(parts.host.loop, responder);
+  const auto kept = std::make_shared<Heartbeat>(parts.host.loop, responder);
+  parts.supervisor.preStop(request, kept, answer<Empty>(responder));
+  return kept;
 }
 
 KeptRequest onRecheck(const Parts& parts, const RecheckRequest& request,

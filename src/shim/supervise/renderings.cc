@@ -178,9 +178,10 @@ void Renderings::reload(const GenerationId& id, int default_signal, ReplyTo<void
   setBusy(id, (*start)(spec.reload->timeout, afterCommand(spec, *spec.reload, on_reloaded)));
 }
 
-void Renderings::preStop(const protocol::PreStopRequest& request, ReplyTo<protocol::Empty> done) {
+void Renderings::preStop(const protocol::PreStopRequest& request, const std::weak_ptr<void>& asker,
+                         ReplyTo<protocol::Empty> done) {
   const GenerationId id{request.instance, request.generation};
-  if (deferWhileBusy(id, [=, this] { preStop(request, done); })) return;
+  if (asker.expired() || deferWhileBusy(id, [=, this] { preStop(request, asker, done); })) return;
   if (const auto fenced = checkToken(platform_, id.ref.service, request.caller); !fenced)
     return done(fail(fenced.error()));
   const Generation* target = generations_.find(id);
@@ -191,6 +192,18 @@ void Renderings::preStop(const protocol::PreStopRequest& request, ReplyTo<protoc
   });
   if (!hook) return done(fail(hook.error()));
   setBusy(id, std::move(*hook));
+  endBusyWithout(id, asker);
+}
+
+// An interrupted command stops nothing, so its hook must not go on handing the work over.
+void Renderings::endBusyWithout(const GenerationId& id, const std::weak_ptr<void>& asker) {
+  constexpr Millis kCheckEvery{250};
+  busy_.at(id).asker_check = platform_.loop.after(kCheckEvery, [this, id, asker] {
+    if (!asker.expired()) return endBusyWithout(id, asker);
+    platform_.loop.atTurnEnd([this, id, command = busy_.at(id).command.get()] {
+      if (busy_.contains(id) && busy_.at(id).command.get() == command) endBusy(id, [] {});
+    });
+  });
 }
 
 // After a failed reload the process still uses the previous rendering. It is restored, so that the

@@ -23,7 +23,8 @@ class Renderings {
   void rewrite(protocol::ReconfigureRequest request, ReplyTo<protocol::GenerationSpec> done);
   // The generation must not be busy.
   void reload(const GenerationId& id, int default_signal, ReplyTo<void> done);
-  void preStop(const protocol::PreStopRequest& request, ReplyTo<protocol::Empty> done);
+  void preStop(const protocol::PreStopRequest& request, const std::weak_ptr<void>& asker,
+               ReplyTo<protocol::Empty> done);
   // If a command of the generation runs, calls `retry` after it and returns true.
   bool deferWhileBusy(const GenerationId& id, std::function<void()> retry);
 
@@ -31,6 +32,7 @@ class Renderings {
   struct Busy {
     std::unique_ptr<Command> command;
     std::vector<std::function<void()>> deferred;
+    Timer asker_check;
   };
 
   void setBusy(const GenerationId& id, std::unique_ptr<Command> command);
@@ -39,6 +41,7 @@ class Renderings {
   void check(const protocol::GenerationSpec& spec, Driver::Files files, ReplyTo<void> done);
   void checkAndTry(const protocol::ReconfigureRequest& request,
                    const protocol::GenerationSpec& after, const ReplyTo<std::string>& done);
+  void endBusyWithout(const GenerationId& id, const std::weak_ptr<void>& asker);
   void endBusy(const GenerationId& id, const std::function<void()>& answer);
   [[nodiscard]] Result<GenerationRecord*> writeAllocated(const protocol::PrepareRequest& request);
   [[nodiscard]] Result<protocol::GenerationSpec> renderingFor(

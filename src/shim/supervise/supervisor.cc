@@ -419,8 +419,8 @@ protocol::EndStopReply Supervisor::endStop(const protocol::EndStopRequest& reque
   return {};
 }
 
-void Supervisor::preStop(const protocol::PreStopRequest& request, Done<protocol::Empty> done) {
-  renderings_->preStop(request, std::move(done));
+void Supervisor::preStop(const protocol::PreStopRequest& request, const std::weak_ptr<void>& asker, Done<protocol::Empty> done) {
+  renderings_->preStop(request, asker, std::move(done));
 }
 
 void Supervisor::recheck(const protocol::RecheckRequest& request,

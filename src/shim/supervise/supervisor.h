@@ -54,7 +54,8 @@ class Supervisor {
   void restart(const protocol::RestartRequest& request, Done<protocol::StartReply> done);
   void signal(const protocol::SignalRequest& request, Done<protocol::Empty> done);
   protocol::EndStopReply endStop(const protocol::EndStopRequest& request);
-  void preStop(const protocol::PreStopRequest& request, Done<protocol::Empty> done);
+  // The hook is killed once `asker` has expired.
+  void preStop(const protocol::PreStopRequest& request, const std::weak_ptr<void>& asker, Done<protocol::Empty> done);
   void recheck(const protocol::RecheckRequest& request, Done<protocol::RecheckReply> done);
   // Starts a run of a scheduled job, and returns its start time.
   [[nodiscard]] Result<WallTime> runJob(const protocol::InstanceRef& ref,
