@@ -91,6 +91,12 @@ class LibarchiveReader final : public ArchiveReader {
   LibarchiveReader(int fd, std::unique_ptr<Decompressor> decompressor)
       : fd_(fd), decompressor_(std::move(decompressor)) {}
 
+  Result<void> startAsLayer() {
+    needs_end_mark_ = false;
+    archive_read_support_format_empty(reader_.get());
+    return start();
+  }
+
   Result<void> start() {
     archive* reader = reader_.get();
     archive_read_support_format_tar(reader);
@@ -135,7 +141,7 @@ class LibarchiveReader final : public ArchiveReader {
 
   Result<void> verify(const std::function<Result<void>(size_t)>& on_padding) override {
     if (isZip()) return verifyZip();
-    CCTL_CHECK(verifyEndMark());
+    if (needs_end_mark_) CCTL_CHECK(verifyEndMark());
     while (decompressor_) {
       CCTL_TRY(const std::string_view padding, decompressor_->next());
       if (padding.empty()) break;
@@ -221,6 +227,7 @@ class LibarchiveReader final : public ArchiveReader {
   std::vector<char> block_ = std::vector<char>(kArchiveBlock);
   int64_t unread_ = 0;  // of the size that the current entry declares
   bool has_data_ = false;
+  bool needs_end_mark_ = true;
   std::string_view last_block_;  // of the decompressor
   int64_t delivered_ = 0;
   size_t entries_ = 0;
@@ -232,6 +239,12 @@ class LibarchiveReader final : public ArchiveReader {
 Result<std::unique_ptr<ArchiveReader>> ArchiveReader::open(int fd) {
   auto reader = std::make_unique<LibarchiveReader>(fd, Decompressor::open(fd));
   CCTL_CHECK(reader->start());
+  return std::unique_ptr<ArchiveReader>(std::move(reader));
+}
+
+Result<std::unique_ptr<ArchiveReader>> ArchiveReader::openLayer(int fd) {
+  auto reader = std::make_unique<LibarchiveReader>(fd, Decompressor::open(fd));
+  CCTL_CHECK(reader->startAsLayer());
   return std::unique_ptr<ArchiveReader>(std::move(reader));
 }
 

@@ -36,6 +36,9 @@ class ArchiveReader {
  public:
   // The format is detected from the content. `fd` must outlive the result.
   [[nodiscard]] static Result<std::unique_ptr<ArchiveReader>> open(int fd);
+  // For the layer of an image, whose digest shows that it is whole. It may lack the end marker, or
+  // be empty.
+  [[nodiscard]] static Result<std::unique_ptr<ArchiveReader>> openLayer(int fd);
   // For a tar archive in a pipe. It must be whole, and only zeros may follow it.
   [[nodiscard]] static Result<std::unique_ptr<ArchiveReader>> openStream(int fd);
   virtual ~ArchiveReader() = default;

@@ -196,7 +196,14 @@ Result<std::string> copyIntoCache(const std::string& from, const LayerCache& cac
   sharing.insert(sharing.end(),
                  {"--preserve-digests", "--remove-signatures", "--digestfile=" + dir + ".digest",
                   "--dest-shared-blob-dir=" + cache.directory()});
-  const auto shared = runSkopeo(sharing, from, "oci:" + dir, kLongestFetch, options);
+  auto shared = runSkopeo(sharing, from, "oci:" + dir, kLongestFetch, options);
+  // An index may have only the variant that needs a CPU of 2009 or later.
+  if (!shared && std::string_view(options.architecture.name) == "amd64" &&
+      shared.error().message.contains("no image found")) {
+    sharing.insert(sharing.begin() + 1, "--override-variant=v2");
+    if (auto newer = runSkopeo(sharing, from, "oci:" + dir, kLongestFetch, options))
+      shared = std::move(newer);
+  }
   if (shared) return readFile(dir + ".digest").and_then(hexDigestOf);
   if (!shared.error().message.contains("unknown flag")) return fail(shared.error());
 

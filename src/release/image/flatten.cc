@@ -88,7 +88,7 @@ Result<void> FlatImage::addLayer(size_t layer) {
 
 Result<LayerList> FlatImage::readNewLayer(size_t layer) {
   CCTL_TRY(const Fd file, openLayer(layer));
-  CCTL_TRY(const auto reader, ArchiveReader::open(file.get()));
+  CCTL_TRY(const auto reader, ArchiveReader::openLayer(file.get()));
   LayerList list;
   for (;;) {
     CCTL_TRY(const std::optional<ArchiveEntry> entry, reader->next());
@@ -190,7 +190,7 @@ Result<void> FlatImage::write(const std::vector<FileEntry>& files,
 Result<void> FlatImage::unpack(size_t layer, const WantedFiles& files,
                                const std::string& directory) const {
   CCTL_TRY(const Fd blob, openLayer(layer));
-  CCTL_TRY(const auto reader, ArchiveReader::open(blob.get()));
+  CCTL_TRY(const auto reader, ArchiveReader::openLayer(blob.get()));
   size_t next = 0;
   for (const auto& [position, file] : files) {
     for (; next <= position; ++next) {
