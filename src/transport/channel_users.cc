@@ -74,7 +74,9 @@ Result<std::optional<ExecResult>> ExecUser::result() {
   } else if (aborted()) {
     return std::optional<ExecResult>();
   } else {
-    return fail(Code::kUnreachable, "the server ended the command without an exit status");
+    return fail(Code::kUnreachable,
+                "the server ended the command without an exit status; if it was silent for long, "
+                "see ChannelTimeout in the host's sshd_config");
   }
   return std::optional(std::move(result_));
 }

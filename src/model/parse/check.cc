@@ -22,6 +22,7 @@
 #include "model/parse/read_vars_for.h"
 #include "model/parse/read_views.h"
 #include "model/parse/reader.h"
+#include "model/parse/schema.h"
 #include "model/parse/unknown_names.h"
 #include "model/place/placement.h"
 #include "model/render/member_uses.h"
@@ -344,6 +345,23 @@ void checkSharedPorts(const Inventory& inventory, Problems& problems, Problems& 
   }
 }
 
+// `zone: a` and `zone: A` would be two zones for `spread`, and `Zone` another label.
+void checkCaseOfLabels(const Inventory& inventory, Problems& warnings) {
+  std::map<std::string, std::string> spellings;  // the first, by its lower case
+  for (const HostName& name : inventory.host_order)
+    for (const auto& [label, value] : inventory.hosts.at(name).labels)
+      for (const std::string& text : {label, fmt::format("{}: {}", label, value)}) {
+        const auto [first, is_new] = spellings.emplace(toLowerAscii(text), text);
+        if (first->second == text) continue;
+        warnings.add(inventory.hosts.at(name).where,
+                     fmt::format("the label \"{}\" differs from \"{}\" only in case, and counts as "
+                                 "another",
+                                 printable(text), printable(first->second)),
+                     "write both alike");
+        break;
+      }
+}
+
 void checkUnusedTemplates(const Inventory& inventory, Problems& warnings) {
   std::set<std::string> used;
   for (const auto& [name, manifest] : inventory.services)
@@ -369,6 +387,7 @@ void checkInventory(const Inventory& inventory, bool services_read, Problems& pr
   checkCycles(inventory, problems);
   checkSharedPorts(inventory, problems, warnings);
   warnOfSecretsInAlertPrograms(inventory, warnings);
+  checkCaseOfLabels(inventory, warnings);
   if (!services_read) return;
   checkUnusedTemplates(inventory, warnings);
   for (const auto& [name, manifest] : inventory.services) {

@@ -153,7 +153,7 @@ class ClusterReader {
     if (const Node* keep = map_.find("keep_releases")) {
       inventory_.sets_keep_releases = true;
       inventory_.keep_releases =
-          keep->text() == "all"
+          isKeyword(*keep, "all", "keep_releases", problems_)
               ? 0
               : static_cast<size_t>(
                     readInteger(*keep, "keep_releases", 1, 10'000, problems_).value_or(0));

@@ -14,7 +14,7 @@ Result<int> parsePercentage(std::string_view text) {
 
 ErrorLimit readErrorLimit(const Node& node, Problems& problems) {
   ErrorLimit limit;
-  if (node.isScalar() && node.text() == "off") return {.is_on = false};
+  if (isKeyword(node, "off", "upgrade.errors", problems)) return {.is_on = false};
   if (!node.isMap()) {
     const auto parse = [](std::string_view text) {
       return parsePercentage(text).transform_error(

@@ -557,7 +557,7 @@ class ManifestReader {
                                         uint64_t least) {
     const Node* node = limits.find(name);
     if (!node) return std::nullopt;
-    if (node->text() == "unlimited") return Limits::kUnlimited;
+    if (isKeyword(*node, "unlimited", "limits." + name, problems_)) return Limits::kUnlimited;
     return readSize(*node, "limits." + name, least, uint64_t{1} << 50, problems_);
   }
 
@@ -586,7 +586,7 @@ class ManifestReader {
   }
 
   void readReady(const Node& node) {
-    if (node.isScalar() && node.text() == "off" && !hasImage()) return;
+    if (!hasImage() && isKeyword(node, "off", "health.ready", problems_)) return;
     MapReader ready(node, "service:health.ready", problems_);
     const bool times_check_of_image =
         hasImage() && node.members().size() == 1 && node.find("interval") != nullptr;
@@ -599,7 +599,8 @@ class ManifestReader {
         problems_.add(timeout->where(), "health.ready.timeout does not apply to a notify probe",
                       "remove it; health.start_timeout limits the wait for READY=1");
     }
-    if (const Node* interval = ready.find("interval"); interval && interval->text() != "off") {
+    if (const Node* interval = ready.find("interval");
+        interval && !isKeyword(*interval, "off", "health.ready.interval", problems_)) {
       manifest_.health.ready_interval =
           readDuration(*interval, "health.ready.interval", Millis(50), kDay, problems_);
       if (std::holds_alternative<NotifyProbe>(manifest_.health.ready))

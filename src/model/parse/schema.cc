@@ -76,6 +76,12 @@ void MapReader::finish() {
   for (const Node::Member& member : node_.members()) {
     if (std::find(known_.begin(), known_.end(), member.key) != known_.end()) continue;
     if (std::find(refused_.begin(), refused_.end(), member.key) != refused_.end()) continue;
+    if (member.value.isNull() && member.key.find_first_not_of("0123456789-") == std::string::npos) {
+      problems_.add(member.where,
+                    fmt::format("the comma before {} ends the value", printable(member.key)),
+                    R"(quote a value with commas inside braces, as in {cpus: "0-3,8"})");
+      continue;
+    }
     problems_.add(
         member.where, fmt::format("unknown key \"{}\"", printable(nameOf(member.key))),
         habitHint(path_, member.key,
@@ -96,6 +102,21 @@ std::optional<std::string> readText(const Node& node, std::string_view what, Pro
     return std::nullopt;
   }
   return node.text();
+}
+
+bool isKeyword(const Node& node, std::string_view keyword, std::string_view what,
+               Problems& problems) {
+  static constexpr std::pair<std::string_view, std::string_view> kOtherWords[] = {
+      {"off", "false"},          {"off", "no"},          {"off", "none"},      {"off", "never"},
+      {"unlimited", "infinity"}, {"unlimited", "inf"},   {"unlimited", "-1"},  {"all", "unlimited"},
+      {"all", "infinity"}};
+  if (!node.isScalar() || node.text() == keyword) return node.isScalar();
+  const std::string word = toLowerAscii(node.text());
+  if (word != keyword && !std::ranges::contains(kOtherWords, std::pair(keyword, std::string_view(word))))
+    return false;
+  problems.add(node.where(), fmt::format("{}: \"{}\" is not known", what, node.text()),
+               fmt::format("write {}", keyword));
+  return true;
 }
 
 std::optional<int64_t> parseInteger(std::string_view text) {

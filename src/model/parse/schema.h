@@ -76,6 +76,11 @@ std::optional<std::string> readLocalPath(const Node& node, std::string_view what
 
 std::string toLowerAscii(std::string_view text);
 
+// Whether the value is `keyword`: off, all or unlimited. Also true for what other tools take in its
+// place, such as Off or infinity, which is a problem that names the keyword.
+bool isKeyword(const Node& node, std::string_view keyword, std::string_view what,
+               Problems& problems);
+
 // Strictly decimal: no sign, no leading zeros, no blanks.
 std::optional<int64_t> parseInteger(std::string_view text);
 

@@ -139,6 +139,9 @@ class TreeBuilder final : public YAML::EventHandler {
     checkTag(where, tag);
     if (hasControlCharacter(value))
       problems_.add(where, "the text contains a control character", "take it out");
+    else if (findBadByte(value))  // the file itself is UTF-8, and yaml-cpp writes these as Latin-1
+      problems_.add(where, R"(the escapes \_ and \N are not supported)",
+                    R"(write \u00A0 or \u0085, or use single quotes to keep the backslash)");
     if (awaitsKey()) return addKey(where, value, isQuotedTag(tag));
     add(Node(where, Node::Scalar{value, isQuotedTag(tag)}), anchor);
   }
