@@ -2,6 +2,7 @@
 
 import json
 import re
+import time
 import unittest
 from pathlib import Path
 
@@ -55,6 +56,27 @@ class TurnsTest(unittest.TestCase):
         changes = [one[1:] for one in self.changes()[before:]]
         turns = [(what, host) for _, host in changes[::3] for what in ("hook", "down", "up")]
         self.assertEqual(changes, turns[:len(changes)])
+
+    def test_without_a_master_a_member_tries_its_peers_before_it_stops(self):
+        self.c = c = self.enterContext(BackupCluster(3))
+        server = "[ ! -e /etc/broken ] || exit 1; nc -lk $PORT &"
+        c.manifest("member", json.dumps({
+            "service": "member", "release": "none", "stateful": True, "user": "root", "ports": {"main": 7000},
+            "place": {"group": "all", "count": 3}, "run": ["sh", "-c", server + MEMBER],
+            "upgrade": {"min_serving": 2, "observe": "0s"}, "backup": {"schedule": "0 0 29 2 *"}}))
+        c.text("deploy", "member")
+        c.edit("member", "0 0 29 2 *", "*/30 * * * * *")
+        c.bed.exec(3, "touch", "/etc/broken")
+        c.bed.exec(3, "pkill", "-x", "nc")
+        c.text("apply", "member", "--yes", "--allow-degraded")
+        since = time.time()
+
+        def stops():
+            return [host for at, what, host in self.changes() if at > since and what == "down" and host != 3]
+
+        wait_for(lambda: stops() or all("waits_since" in one for one in self.backups()[:2]), 120, "two waiting backups")
+        wait_for(lambda: stops() or time.time() > since + 70, 120, "the turns of two rounds")
+        self.assertEqual(stops(), [])
 
 
 if __name__ == "__main__":

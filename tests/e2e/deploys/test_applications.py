@@ -164,19 +164,19 @@ class Console(SharedCluster):
         self.addCleanup(process.kill)
         return process
 
-    def piped(self, given, *args):
+    def piped(self, given, *args, check=0):
         process = self.start(*args, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE)
         out, err = process.communicate(given, timeout=120)
-        self.assertEqual(process.returncode, 0, err)
+        self.assertEqual(process.returncode, check, err)
         return out, err
 
     def test_input_and_output_pass_byte_for_byte(self):
         dump = os.urandom(5 << 20) + SECRET.encode()
         self.assertTrue(self.piped(dump, "--stdin", "db", "--", "cat", "/dev/stdin") == (dump, b""))
         self.assertEqual(self.piped(dump, "--stdin", "db", "--", "head", "-c", "3")[0], dump[:3])
-        out, err = self.piped(b"select 1", "db", "--", "sh", "-c", "cat; echo $TOKEN $URL")
+        out, err = self.piped(b"select 1", "db", "--", "sh", "-c", "cat; echo $TOKEN $URL", check=2)
         self.assertEqual(out, b"(secret) db://(secret)@host\n")
-        self.assertIn(b"pass it with --stdin", err)
+        self.assertIn(b"pass that with --stdin", err)
 
     def test_input_is_not_encoded(self):
         dump = os.urandom(6 << 20)

@@ -71,6 +71,12 @@ class CloneTest(MachineCase):
         self.assertEqual(c.shim_pids(2), [])
         c.run("bootstrap", "host2")
 
+    def test_a_clone_with_the_same_machine_id_is_known_by_its_host_key(self):
+        c = self.c
+        c.bed.exec(2, "sh", "-c", f"echo {c.bed.exec(1, 'cat', '/etc/machine-id').stdout.strip()} >/etc/machine-id")
+        self.clone_host1()
+        self.assertEqual(self.sleepers(2), [])
+
     def test_a_clone_stays_held_without_its_original_until_bootstrap_confirms_it(self):
         c = self.c
         self.clone_host1()

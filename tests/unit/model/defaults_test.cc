@@ -97,9 +97,15 @@ TEST_CASE("defaults: only a spec of 0.13.0 lets a service without `stateful` sav
 }
 
 TEST_CASE("defaults: a secret in arguments needs the filter raw") {
-  CHECK(findSecretInArguments(webWith(R"(run: [web, "{{secret.key | urlencode}}"])")) == "key");
-  CHECK(findSecretInArguments(webWith(R"(run: [web, "{{secret.key | raw}}"])")).empty());
-  CHECK(findSecretInArguments(webWith(R"(run: [web, "{{secret.key | json | raw}}"])")).empty());
+  const auto count_in = [](const char* keys) {
+    return findSecretsInArguments(webWith(keys)).size();
+  };
+  CHECK(count_in(R"(run: [web, "{{secret.key | urlencode}}"])") == 1);
+  CHECK(count_in(R"(run: [web, "{{secret.key | raw}}"])") == 0);
+  CHECK(count_in(R"(run: [web, "{{secret.key | json | raw}}"])") == 0);
+  CHECK(count_in(R"(health: {ready: {exec: [check, "{{secret.key}}"]}})") == 1);
+  CHECK(count_in(
+            R"(hooks: {pre_deploy: [a, "{{secret.key}}"], pre_stop: [b, "{{secret.key}}"]})") == 2);
 }
 
 TEST_CASE("defaults: a value that would break a config file is found") {

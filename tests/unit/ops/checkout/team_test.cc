@@ -333,7 +333,7 @@ TEST_CASE("team: an outdated apply does not stop a stateful instance") {
 TEST_CASE("team: apply stores a secret that only a hook uses") {
   World world = teamWorld();
   world.putService("api", "{hosts: [host1]}",
-                   "hooks: {pre_deploy: [bin/server, \"{{secret.token}}\"]}\n");
+                   "hooks: {pre_deploy: [bin/server, \"{{secret.token | raw}}\"]}\n");
   mustRun(world, deploy("api", "1"));
   ::setenv("TEAM_TOKEN", "second-token", 1);
   mustRun(world, applyWith([](auto&) {}));

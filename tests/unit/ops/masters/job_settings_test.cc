@@ -269,7 +269,7 @@ processes:
     stateful: true
     ports: {main: auto}
     env: {A: "{{secret.own}}"}
-    backup: {dump: [bin/server, "{{secret.dump}}"], load: [bin/server]}
+    backup: {dump: [bin/server, "{{secret.dump | raw}}"], load: [bin/server]}
     route: {host: shop.example.com, tls: {cert: "{{secret.cert}}", key: "{{secret.key}}"}}
   worker: {env: {B: "{{secret.mail}}"}}
 )");

@@ -74,7 +74,8 @@ TEST_CASE("secrets: files and commands are relative to the inventory, and lose a
 }
 
 TEST_CASE("secrets: a changed value is a difference that shows neither value") {
-  const std::string lines = "env: {T: '{{secret.token}}'}\ncheck: [bin/c, '{{secret.token}}']\n";
+  const std::string lines =
+      "env: {T: '{{secret.token}}'}\ncheck: [bin/c, '{{secret.token | raw}}']\n";
   const auto before = renderWithToken(lines, "first-value");
   const auto after = renderWithToken(lines, "second-value");
   CHECK(before.private_files);
