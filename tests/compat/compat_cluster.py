@@ -8,7 +8,7 @@ import sys
 HERE = pathlib.Path(__file__).resolve().parent
 RELEASES = {"0.1.0": "a9c42f0", "0.2.0": "b30194d", "0.3.0": "99828b47", "0.4.0": "f26b3c12", "0.5.0": "6c073ff6",
             "0.6.0": "b64c4ec8", "0.7.0": "864bae57", "0.8.0": "c5b2fbcb", "0.9.0": "e00e6c4a",
-            "0.10.0": "ffa64b64", "0.11.0": "eadc8d59"}
+            "0.10.0": "ffa64b64", "0.11.0": "eadc8d59", "0.12.0": "d3460712"}
 RECORDED = HERE / "0.1.0"  # also has the inputs that later recordings share
 sys.path.insert(0, str(HERE.parent / "e2e/support"))
 

@@ -14,12 +14,12 @@ import time
 
 import etcd_data
 import surface
-from compat_cluster import HERE, RELEASES, CompatCluster, namespaces_permitted, wait_for
+from compat_cluster import HERE, RELEASES, CompatCluster, is_at_least, namespaces_permitted, wait_for
 from container_upgrade import upgrade_containers
 from ingress_upgrade import upgrade_ingress
 
 TOP = HERE.parent.parent
-UPGRADED = ("0.1.0", "0.6.0", "0.11.0")
+UPGRADED = ("0.1.0", "0.6.0", "0.11.0", "0.12.0")
 
 # It omits every key whose default has changed.
 WEB = """
@@ -51,8 +51,10 @@ def expect(what, actual, expected):
         raise AssertionError(f"{what}: expected {expected!r}, got {actual!r}")
 
 
-def build_released(commit):
-    """Builds a released commit in build/compat and returns its build directory."""
+def build_released(release):
+    """Builds a release in build/compat and returns its build directory."""
+    commit = RELEASES[release]
+    compilers = "" if is_at_least(release, "0.12.0") else "/usr/bin/"  # the older ones need Debian's
     source, build = TOP / f"build/compat/{commit}/source", TOP / f"build/compat/{commit}/build"
     if not source.exists():
         archive = subprocess.run(["git", "-C", TOP, "archive", commit], capture_output=True)
@@ -65,7 +67,7 @@ def build_released(commit):
         unpacked.rename(source)
     say(f"== building {commit} in {build}")
     subprocess.run(["cmake", "-S", source, "-B", build, "-G", "Ninja", "-DCMAKE_BUILD_TYPE=Release",
-                    "-DCMAKE_C_COMPILER=/usr/bin/gcc", "-DCMAKE_CXX_COMPILER=/usr/bin/g++",
+                    f"-DCMAKE_C_COMPILER={compilers}gcc", f"-DCMAKE_CXX_COMPILER={compilers}g++",
                     "-DCLUSTERCTL_UNITY=ON", "-DBUILD_TESTING=OFF", "-DCLUSTERCTL_DASHBOARD=OFF"], check=True)
     subprocess.run(["cmake", "--build", build, "--target", "clusterctl"], check=True)
     return build
@@ -177,7 +179,7 @@ class Upgrade:
         expect("processes", self.processes(), before)
 
     def check_old_client_is_refused(self):
-        if self.release == "0.11.0":
+        if is_at_least(self.release, "0.11.0"):
             self.check_refuses("old", "upgrade clusterctl",
                                ("deploy web 3", "apply", "rollback web", "scale movable 2", "sync"))
 
@@ -204,10 +206,11 @@ class Upgrade:
             self.run("new", "bootstrap")
             self.check_is_new()
             self.check_old_client_is_refused()
-            refusal = self.run("new", "apply", check=77).stderr
-            for service in self.SERVICES:
-                expect(f"{service} in {refusal!r}", f"{service} runs as root: add `user: root`" in refusal, True)
-                self.c.append(f"services/{service}.yaml", "user: root\n")
+            if not is_at_least(self.release, "0.12.0"):
+                refusal = self.run("new", "apply", check=77).stderr
+                for service in self.SERVICES:
+                    expect(f"{service} in {refusal!r}", f"{service} runs as root: add `user: root`" in refusal, True)
+                    self.c.append(f"services/{service}.yaml", "user: root\n")
             self.run("new", "apply")
             expect("`plan` is empty", self.c.json("plan")["empty"], True)
             expect("processes", self.processes(), before)
@@ -282,7 +285,7 @@ def main():
             parser.error(f"{directory} contains no clusterctl; build it first")
     if not namespaces_permitted():
         sys.exit("compat: the test hosts need root and permission to create namespaces")
-    for old in options.old or (build_released(RELEASES[release]) for release in UPGRADED):
+    for old in options.old or map(build_released, UPGRADED):
         upgrade_from(old.resolve() / "clusterctl", options.build.resolve() / "clusterctl")
 
 

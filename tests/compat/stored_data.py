@@ -16,6 +16,7 @@ import tarfile
 from concurrent.futures import ThreadPoolExecutor
 
 from compat_cluster import HERE, IDLE, SERVER, is_at_least, wait_for
+from harness import Program
 from images import Image, directory, file, layer, link
 from ingress_harness import self_signed
 from repositories import Repository
@@ -31,6 +32,17 @@ secrets: [token]
 sign_off: {required: false, allowed_signers: allowed_signers}
 alerts: [{on: [crash], host_exec: [/bin/true]}]
 views: [{plain: web.txt, service: web}]
+"""
+
+SAFE = """\
+service: safe
+place: {hosts: [host1, host2]}
+run: [bin/server]
+ports: {main: auto}
+secrets: {seal: {file: "seal-{{host.name}}"}}
+env: {SEAL: "{{secret.seal}}"}
+hooks: {pre_stop: [/bin/sh, -c, "echo handed over >handover"]}
+upgrade: {drain: 0s, observe: 0s}
 """
 
 WORKER = """\
@@ -165,6 +177,7 @@ THUMBS = """\
 service: thumbs
 release: none
 data_of: gallery
+user: root
 run: [/bin/sleep, "100000"]
 upgrade: {observe: 0s}
 """
@@ -399,6 +412,15 @@ def populate_as_of_0_11(c):
     c.run("rollback", "prices", check=2)
 
 
+def populate_as_of_0_12(c):
+    """A service with the new defaults, private files, a secret for each host and a pre_stop hook."""
+    for host in HOSTS:
+        c.write(f"seal-host{host}", f"not-a-real-seal-{host}")
+    c.manifest("safe", SAFE)
+    c.release("safe", "1", {"bin/server": c.script("safe", "1", Program()), ".env": "MODE=closed\n"})
+    c.run("deploy", "safe", "1")
+
+
 def await_open_alert(c):
     wait_for(lambda: "prices" in c.run("-o", "json", "registry", "show", "alerts", check=None).stdout,
              seconds=300, what="the alert")
@@ -476,6 +498,8 @@ def populate(c, release):
         populate_as_of_0_9(c)
     if is_at_least(release, "0.11.0"):
         populate_as_of_0_11(c)
+    if is_at_least(release, "0.12.0"):
+        populate_as_of_0_12(c)
     if release != "0.1.0":
         populate_as_of_0_2(c)
     if is_at_least(release, "0.8.0"):
