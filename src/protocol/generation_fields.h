@@ -3,8 +3,8 @@
 //
 //   kNothing     No instance is touched.
 //   kUpdate      The shim stores the value. The process keeps running, and gets no signal.
-//   kReload      The process reloads, if the manifest has `reload` and no edited config file opts
-//                out of it. Otherwise it is replaced.
+//   kReload      The process reloads, if the manifest has `reload` and no edited config file has
+//                `reload: false`. Otherwise it is replaced.
 //   kNewProcess  A rollout replaces the process.
 //
 // An edit of several fields takes the most that any of them takes. A variable, a secret or a
@@ -51,7 +51,7 @@ inline constexpr std::array kFields{
   row<&Spec::limit_stack>       (kNewProcess, "limits"),                    // limits.stack
   row<&Spec::limit_memory>      (kNewProcess, "limits"),                    // limits.memory
   row<&Spec::limit_cpu>         (kNewProcess, "limits"),                    // limits.cpu
-  row<&Spec::scheduling>        (kNewProcess, "limits"),                    // the other limits.*
+  row<&Spec::scheduling>        (kNewProcess, "limits"),                    // limits.{nice,cpus,oom_score}
   row<&Spec::capabilities>      (kNewProcess, "limits"),                    // capabilities
   row<&Spec::umask>             (kNewProcess, "umask"),                     // umask
   row<&Spec::boot_waits>        (kNewProcess, "boot"),                      // boot
@@ -59,7 +59,7 @@ inline constexpr std::array kFields{
   row<&Spec::stop_signal>       (kUpdate,     "how it is stopped"),         // stop.signal
   row<&Spec::stop_grace>        (kUpdate,     "how it is stopped"),         // stop.grace
   row<&Spec::saving_grace>      (kUpdate,     "how it is stopped"),         // stop.grace
-  row<&Spec::stop_main_only>    (kUpdate,     "how it is stopped"),         // the other stop.*
+  row<&Spec::stop_main_only>    (kUpdate,     "how it is stopped"),         // stop.target
   row<&Spec::log_max_size>      (kUpdate,     "log limits"),                // logs.max_size
   row<&Spec::log_keep>          (kUpdate,     "log limits"),                // logs.keep
   row<&Spec::log_mode>          (kUpdate,     "log mode"),                  // logs.mode
@@ -67,7 +67,7 @@ inline constexpr std::array kFields{
   row<&Spec::pre_start>         (kReload,     "pre_start hook", kRendered), // hooks.pre_start
   row<&Spec::pre_stop>          (kUpdate,     "pre_stop hook", kRendered),  // hooks.pre_stop
   row<&Spec::check>             (kReload,     "check", kRendered),          // check
-  row<&Spec::reload>            (kReload,     "reload", kRendered),         // reload, as a command
+  row<&Spec::reload>            (kReload,     "reload", kRendered),         // reload.run
   row<&Spec::reload_signal>     (kNewProcess, "reload"),                    // reload.signal
   row<&Spec::workdir>           (kNewProcess, "workdir", kRendered),        // workdir
   row<&Spec::shared>            (kNewProcess, "shared paths"),              // shared
@@ -104,7 +104,7 @@ inline bool needsNotifySettings(const Spec& running, const Spec& fresh) {
          watchdog(fresh) < watchdog(running);
 }
 
-// Removing `hooks.pre_start`, `check` or the command of `reload` takes a new process.
+// Removing `hooks.pre_start`, `check` or `reload.run` takes a new process.
 inline bool removesCommand(const Spec& running, const Spec& fresh) {
   return (running.pre_start && !fresh.pre_start) || (running.check && !fresh.check) ||
          (running.reload && !fresh.reload);

@@ -270,6 +270,8 @@ struct InstanceStatus {
   RestartTurn restart_turn = RestartTurn::kNone;
   RestartTurn backup_turn = RestartTurn::kNone;  // stays granted until it is ready again
   bool has_pre_stop = false;
+  Millis start_took{
+      0};  // until its process was ready; 0: not known, or it has extended its timeout
 
   bool isPrimary() const { return member && member->is_primary; }
   bool hasLapsed() const { return failsRepeatedCheck() || (member && !member->lapse.empty()); }

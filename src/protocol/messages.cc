@@ -315,6 +315,7 @@ CCTL_DESCRIBE(InstanceStatus) {
   v.maybe("member", m.member), v.maybe("layer_databases", m.layer_databases);
   v.maybe("failing_check", m.failing_check), v.maybe("restart_turn", m.restart_turn);
   v.maybe("backup_turn", m.backup_turn), v.maybe("has_pre_stop", m.has_pre_stop);
+  v.maybe("start_took", m.start_took);
 }
 CCTL_DESCRIBE(LinkStatus) {
   v("service", m.service), v("name", m.name), v("target", m.target), v("local_port", m.local_port);

@@ -187,6 +187,7 @@ class LifecycleStep {
     attempt_.ready_at = in_.now;
     attempt_.probe_answer = healthy.answer;
     record_.was_ready = process_->ready = true;
+    if (!attempt_.is_extended) process_->start_took = uptime();
     watchProcess(uptime());
     journal(EventKind::kReady, "ready after " + humanDuration(uptime()));
     emit(act::Promote{});
@@ -260,6 +261,7 @@ class LifecycleStep {
   }
 
   void handle(const on::ExtendTimeout& extend) {
+    attempt_.is_extended = true;
     if (is(Phase::kStarting, Phase::kStopping) && state_.deadline)
       state_.deadline = std::max<SteadyTime>(*state_.deadline, in_.now + extend.by);
   }

@@ -44,6 +44,7 @@ struct StartAttempt {
   SteadyTime ready_at{};
   bool may_have_notified = false;  // READY=1 may have been sent while no shim listened
   bool is_late = false;            // the start timeout has passed, and it may go on starting
+  bool is_extended = false;        // the program has asked for more time
   bool is_hung = false;            // it is stopped for its liveness check, and should leave a core
   bool awaits_stacks = false;      // it is stopping, but the stop signal waits for a thread dump
   bool skipped_grace = false;  // it got SIGABRT first, so its children still lack the stop signal

@@ -104,6 +104,7 @@ protocol::InstanceStatus statusOf(const Lifecycle& state, const Situation& situa
   if (!record.process || state.atRest()) return status;
   status.pid = record.process->pid;
   status.status_text = record.process->status_text;
+  status.start_took = record.process->start_took;
   if (record.process->pre_start) status.note = "running pre_start";
   if (status.note.empty()) status.note = record.process->postponed;
   if (state.phase == Phase::kStopping && state.attempt.is_saving)

@@ -35,6 +35,7 @@ struct ProcessRecord {
   std::string postponed{};                 // the default check that it has failed, and is spared
   // The `needs` at its start, once those of GenerationSpec::read_at_start have changed.
   std::optional<std::vector<std::string>> needs{};
+  Millis start_took{0};  // see InstanceStatus
   bool operator==(const ProcessRecord&) const = default;
 };
 

@@ -27,6 +27,7 @@ CCTL_DESCRIBE(ProcessRecord) {
   v.maybe("not_limited", m.not_limited), v.maybe("status_text", m.status_text);
   v.maybe("given_up", m.given_up), v.maybe("restarting", m.restarting);
   v.maybe("pre_start", m.pre_start), v.maybe("postponed", m.postponed), v.maybe("needs", m.needs);
+  v.maybe("start_took", m.start_took);
 }
 CCTL_DESCRIBE(BackoffMemory) {
   v("restarts", m.restarts), v("waited", m.waited), v("consecutive", m.consecutive);

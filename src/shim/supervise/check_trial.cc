@@ -26,7 +26,8 @@ Probe probeOf(const protocol::Liveness& live) {
 }
 
 bool isStricter(const protocol::Liveness& next, const std::optional<protocol::Liveness>& now) {
-  return !now || next.probe != now->probe ||
+  return !now || next.probe != now->probe || next.failures < now->failures ||
+         next.interval < now->interval ||
          (!next.is_patient && (now->is_patient || next.timeout < now->timeout));
 }
 
@@ -49,16 +50,18 @@ void tryReadiness(Generation& generation, const protocol::GenerationSpec& next,
   if (!canBeAsked(probe) || (is_same && !begins_to_repeat)) return done(std::string());
   const bool is_default =
       (is_same || next.ready.kind == ProbeKind::kNone) && probe.repeats_by_default;
-  generation.tryProbe(probe, [=, name = instanceName(generation.id().ref),
-                              secrets = next.secrets](const std::optional<std::string>& failure) {
-    if (!failure) return done(std::string());
-    const std::string answer = redact(*failure, secrets);
-    if (!is_default) return done(fail(refusal(name, "health.ready", answer)));
-    done(fmt::format(
-        "its readiness check will be repeated after its next start, but it fails now: {}; to ask "
-        "only once, set `health.ready.interval: off`",
-        answer));
-  });
+  generation.tryProbe(probe, Health::Trial::kReadiness,
+                      [=, name = instanceName(generation.id().ref),
+                       secrets = next.secrets](const std::optional<std::string>& failure) {
+                        if (!failure) return done(std::string());
+                        const std::string answer = redact(*failure, secrets);
+                        if (!is_default) return done(fail(refusal(name, "health.ready", answer)));
+                        done(
+                            fmt::format("its readiness check will be repeated after its next "
+                                        "start, but it fails now: {}; to ask "
+                                        "only once, set `health.ready.interval: off`",
+                                        answer));
+                      });
 }
 
 }  // namespace
@@ -71,7 +74,7 @@ void tryChecks(Generation& generation, const protocol::GenerationSpec& next,
       !isStricter(*next.live, generation.spec().live))
     return tryReadiness(generation, next, done);
   // Only a generation that still runs lets a probe pass.
-  generation.tryProbe(probeOf(*next.live),
+  generation.tryProbe(probeOf(*next.live), Health::Trial::kLiveness,
                       [&generation, next, done, name = instanceName(generation.id().ref)](
                           const std::optional<std::string>& failure) {
                         if (!failure) return tryReadiness(generation, next, done);

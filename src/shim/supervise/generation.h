@@ -45,8 +45,8 @@ class Generation {
   // The next start uses these arguments, environment and files. Its shim settings apply at once.
   void rerender(protocol::GenerationSpec spec);
   // See Health::tryProbe(). It must be ready.
-  void tryProbe(const protocol::Probe& probe, Health::TrialDone done) {
-    health_.tryProbe(probe, std::move(done));
+  void tryProbe(const protocol::Probe& probe, Health::Trial kind, Health::TrialDone done) {
+    health_.tryProbe(probe, kind, std::move(done));
   }
 
   // A restart that waits between the stop and the start, until resume(). If the supervisor ends

@@ -50,22 +50,26 @@ void Health::followSettings() {
   report("");
 }
 
-void Health::tryProbe(const protocol::Probe& probe, TrialDone done) {
+void Health::tryProbe(const protocol::Probe& probe, Trial kind, TrialDone done) {
   auto target = targetOf(probe);
   if (!target) return done(target.error().message);
   trial_done_ = std::move(done);
   trial_target_ = std::move(*target);
-  attemptTrial(protocol::kReadinessTrials);
+  attemptTrial(kind,
+               kind == Trial::kLiveness ? protocol::kLivenessTrials : protocol::kReadinessTrials);
 }
 
 // The answer comes from a timer, because it may start the checks again, which ends the attempt.
-void Health::attemptTrial(int attempts_left) {
+void Health::attemptTrial(Trial kind, int attempts_left) {
   trial_ = ProbeAttempt::begin(
       platform_.loop, trial_target_, [=, this](Verdict verdict, const std::string& answer) {
         const auto failure = verdict == Verdict::kBad ? std::optional(answer) : std::nullopt;
-        const bool repeats = failure && attempts_left > 1;
-        trial_timer_ = platform_.loop.after(repeats ? kBetweenTrialAttempts : Millis(0), [=, this] {
-          repeats ? attemptTrial(attempts_left - 1) : endTrial(failure);
+        const bool must_pass_all = kind == Trial::kLiveness;
+        const bool repeats = attempts_left > 1 && (must_pass_all ? !failure : failure.has_value());
+        const Millis pause =
+            must_pass_all ? protocol::kBetweenLivenessTrials : kBetweenTrialAttempts;
+        trial_timer_ = platform_.loop.after(repeats ? pause : Millis(0), [=, this] {
+          repeats ? attemptTrial(kind, attempts_left - 1) : endTrial(failure);
         });
       });
 }

@@ -26,8 +26,9 @@ class Health {
   // Starts the checks of a changed spec.
   void followSettings();
   // Asks the ready process with a probe of another spec. `done` is called once, with what failed.
+  enum class Trial { kReadiness, kLiveness };  // see protocol::kReadinessTrials
   using TrialDone = std::function<void(const std::optional<std::string>& failure)>;
-  void tryProbe(const protocol::Probe& probe, TrialDone done);
+  void tryProbe(const protocol::Probe& probe, Trial kind, TrialDone done);
   void onNotification(const std::map<std::string, std::string>& message);
   // Runs the readiness check once. `done` is called once, also if the process ends meanwhile.
   using RecheckDone = std::function<void(const protocol::RecheckReply&)>;
@@ -49,7 +50,7 @@ class Health {
   void checkReadiness();
   void repeatReadiness();
   void answerRechecks(const protocol::RecheckReply& reply);
-  void attemptTrial(int attempts_left);
+  void attemptTrial(Trial kind, int attempts_left);
   void endTrial(const std::optional<std::string>& failure);
   void checkLiveness();
   void failLiveness(const std::string& answer);
