@@ -32,11 +32,13 @@ struct Placer {
 // It costs a read of every service.
 Result<Occupancy*> occupancyFor(Placer& p) {
   if (p.occupancy) return &*p.occupancy;
-  CCTL_TRY(const auto placed,
-           RecentReads::get(p.operation.recent, &RecentReads::Entries::placements, [&] {
-             return RecentReads::allDesired(p.operation.recent, p.operation.registers)
-                 .transform([](const auto& all) { return placementsOf(*all); });
-           }));
+  CCTL_TRY(
+      const auto placed,
+      RecentReads::get(p.operation.recent, &RecentReads::Entries::placements, [&] {
+        return p.operation.specs->readAll(p.operation.registers).transform([](const auto& all) {
+          return placementsOf(*all);
+        });
+      }));
   CCTL_TRY(const std::set<HostName> drained, readDrained(p.operation.registers));
   Placements placements = p.earlier;
   placements.insert(placed->begin(), placed->end());

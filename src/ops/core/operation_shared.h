@@ -20,6 +20,7 @@
 #include "base/cancel.h"
 #include "model/config/dependency_graph.h"
 #include "model/place/host_size.h"
+#include "ops/core/known_specs.h"
 #include "ops/core/unclean_stops.h"
 #include "ops/fleet/host_pool.h"
 #include "ops/state/commits.h"
@@ -98,6 +99,7 @@ struct OperationShared {
   // What any copy learns, all of them know.
   std::shared_ptr<ReportedOnce> reported = std::make_shared<ReportedOnce>();
   std::shared_ptr<CheckoutState> checkout = std::make_shared<CheckoutState>();
+  std::shared_ptr<KnownSpecs> specs = std::make_shared<KnownSpecs>();
   std::shared_ptr<KnownSizes> sizes = std::make_shared<KnownSizes>();
   std::shared_ptr<UncleanStops> unclean_stops = std::make_shared<UncleanStops>();
   const HostAnswers* answers = nullptr;  // set only in the operation of a CommandSnapshot

@@ -15,30 +15,6 @@ bool RecentReads::isFresh(SteadyTime read_at) const {
   return clock_.steady() - read_at < kFreshFor;
 }
 
-Result<std::shared_ptr<const std::map<ServiceName, Desired>>> RecentReads::allDesired(
-    RecentReads* recent, registry::Registers& registers) {
-  using All = std::map<ServiceName, Desired>;
-  const auto shared = [](All all) { return std::make_shared<const All>(std::move(all)); };
-  if (recent == nullptr) return readAllDesired(registers).transform(shared);
-  std::unique_lock lock(recent->mutex_);
-  const std::shared_ptr<const All> known = recent->decoded_ ? recent->decoded_ : shared({});
-  lock.unlock();
-  CCTL_TRY(std::shared_ptr<const All> all, rereadAllDesired(registers, *known).transform(shared));
-  lock.lock();
-  recent->decoded_ = all;
-  return all;
-}
-
-bool RecentReads::isOwnSpec(const std::string& digest) {
-  const std::lock_guard lock(mutex_);
-  return own_specs_.contains(digest);
-}
-
-void RecentReads::noteOwnSpec(const std::string& digest) {
-  const std::lock_guard lock(mutex_);
-  own_specs_.insert(digest);
-}
-
 bool RecentReads::haveAllNames(const std::vector<HostName>& hosts, size_t services) {
   constexpr Millis kIntervalPerService{100};
   const Millis interval = std::max(kFreshFor, kIntervalPerService * static_cast<int>(services));

@@ -1,19 +1,19 @@
 // What the tasks of one command have just read about all services. Without it, each would read all
-// of that again, and a command's cost would grow with the square of its services. A task's own
-// services are never read from here, and it begins after a sync if another's change concerns it.
+// of that again, and a command's cost would grow with the square of its services.
+//
+// This cache may be 3 s old, so it may miss a colleague's change. A task's own services are never
+// read from here, and each sync empties it. Compare known_specs.h.
 #pragma once
 
 #include <map>
 #include <memory>
 #include <mutex>
-#include <set>
-#include <string>
 #include <vector>
 
 #include "base/clock.h"
+#include "base/result.h"
 #include "model/config/dependency_graph.h"
 #include "model/place/placement.h"
-#include "ops/state/records.h"
 
 namespace cctl::ops {
 
@@ -52,14 +52,6 @@ class RecentReads {
     return value;
   }
 
-  // readAllDesired(), which decodes only what has changed since the last call. `recent` may be
-  // null.
-  static Result<std::shared_ptr<const std::map<ServiceName, Desired>>> allDesired(
-      RecentReads* recent, registry::Registers& registers);
-  // Whether a spec is known to be that of a manifest in the command's inventory.
-  bool isOwnSpec(const std::string& digest);
-  void noteOwnSpec(const std::string& digest);
-
   // Whether these hosts have lately had the endpoints of all `services`. Checking that costs in
   // proportion to the services, so the interval between two checks grows with them.
   bool haveAllNames(const std::vector<HostName>& hosts, size_t services);
@@ -73,9 +65,6 @@ class RecentReads {
   const Clock& clock_;
   std::mutex mutex_;  // guards what follows
   std::shared_ptr<Entries> entries_ = std::make_shared<Entries>();
-  // These two save only work, so they never expire.
-  std::shared_ptr<const std::map<ServiceName, Desired>> decoded_;
-  std::set<std::string> own_specs_;
 };
 
 }  // namespace cctl::ops

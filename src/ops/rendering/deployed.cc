@@ -26,18 +26,20 @@ static Result<ServiceMap> readDeployedManifests(Operation& operation) {
   CCTL_TRY(const auto snapshot,
            CommandSnapshot::read(operation, allDesiredRegisters(operation.inventory())));
   Operation& seen = snapshot->operation();
-  CCTL_TRY(const auto all, RecentReads::allDesired(operation.recent, seen.registers));
-  RecentReads* recent = operation.recent;
+  CCTL_TRY(const auto all, operation.specs->readAll(seen.registers));
   ServiceMap services;
   for (const auto& [service, desired] : *all) {
-    if (!desired.spec_digest.empty() && !(recent && recent->isOwnSpec(desired.spec_digest))) {
-      auto spec = fetchSpecIfEdited(seen, service, Version(desired.version), desired.spec_digest);
+    const std::string& digest = desired.spec_digest;
+    const Manifest* today = operation.inventory().findService(service);
+    const Manifest* manifest = operation.specs->find(digest);
+    if (manifest == nullptr && !digest.empty()) {
+      const auto spec = fetchSpecIfEdited(seen, service, Version(desired.version), digest);
       if (!spec && waitsForNext(spec.error().code)) return fail(spec.error());
-      if (spec && !*spec && recent) recent->noteOwnSpec(desired.spec_digest);
-      if (spec && *spec) services.emplace(service, std::move((*spec)->manifest));
+      if (spec && (*spec || today != nullptr))
+        manifest = operation.specs->keep(digest, *spec ? (*spec)->manifest : *today);
     }
-    if (const Manifest* today = operation.inventory().findService(service))
-      services.try_emplace(service, *today);
+    if (manifest == nullptr) manifest = today;
+    if (manifest != nullptr) services.emplace(service, *manifest);
   }
   return services;
 }
