@@ -9,6 +9,7 @@
 #include "ops/engine/dependants.h"
 #include "ops/engine/drain_connections.h"
 #include "ops/engine/steps.h"
+#include "ops/rendering/deployed.h"
 #include "ops/serving_checks/view_checks.h"
 #include "ops/state/data_owners.h"
 
@@ -37,10 +38,16 @@ Result<void> announce(const Execution& run, Why why, const EndpointChange* chang
   if (is_temporary && change != nullptr && change->after.endpoints.empty()) return {};
   if (run.defers_dependents) return {};
   operation.reached("dependants");
-  if (!was_interrupted) return reconfigureDependents(operation, run.service(), why);
-  Operation rollback = operation;  // it serves the interrupt, and must include the dependents
-  rollback.cancel = nullptr;
-  return reconfigureDependents(rollback, run.service(), why);
+  Operation notifier = operation;  // the callers keep pointers into `operation.deployed`
+  // The rollback that serves an interrupt must include the dependent services.
+  if (was_interrupted) notifier.cancel = nullptr;
+  // A colleague may have deployed a client since the last batch.
+  if (run.policy.is_supervised) notifier.deployed.reset();
+  if (operation.deployed && !servicesAsDeployed(notifier)) notifier.deployed = operation.deployed;
+  Result<void> followed = reconfigureDependents(notifier, run.service(), why);
+  if (operation.deployed) notifier.deployed = operation.deployed;
+  operation.takeFindings(notifier);
+  return followed;
 }
 
 // The members of a replica set that waits for a restore run, but get no clients.
