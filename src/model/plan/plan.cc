@@ -188,6 +188,7 @@ class Planner {
     addWaves(reloads_, sizeOf(UpgradeOrder::kStopFirst), &Planner::addReload);
     cutter_.proves = nullptr;  // an update disturbs no process
     addWaves(updates_, {updates_.size()}, &Planner::addReload);
+    excuseDownInstances();
     if (input_.is_upgrade) observeFirstBatch(*input_.manifest, plan_);
     // A stateful service may have changed its data, which a rollback would not undo.
     if ((input_.is_upgrade || (input_.force && serving)) && !input_.is_known_good &&
@@ -282,6 +283,17 @@ class Planner {
     return main && main->ready && main->current && !input_.force &&
            (main->difference.isUpdate() ||
             (input_.manifest->reload && main->difference.takes == Takes::kReload));
+  }
+
+  // An instance that is down cannot try new settings, so it must not keep them from those that can.
+  void excuseDownInstances() {
+    const auto is_down = [&](const InstanceId& id) {
+      return input_.before.down.contains(id) || input_.before.lapsed.contains(id);
+    };
+    if (std::ranges::all_of(updates_, [&](const Change& one) { return is_down(idOf(one)); }))
+      return;
+    for (const ObservedInstance& one : input_.observed)
+      if (one.current && one.difference.isUpdate() && is_down(one.id)) plan_.excused.insert(one.id);
   }
 
   // The registry's placement says where the data is. A generation on any other host is left from an

@@ -238,6 +238,8 @@ struct Plan {
   std::vector<OldGeneration> pre_stops{};
   // They run with a list of `peers` that lacks a new member while that one starts.
   std::vector<InstanceId> uninformed{};
+  // They were down before an edit that the others take in place. Their failure ends no plan.
+  std::set<InstanceId> excused{};
 
   bool empty() const { return waves.empty() && strays.empty(); }
 };

@@ -330,6 +330,7 @@ Result<void> awaitMembers(const Execution& run, Plan& plan, size_t next, Progres
 Result<void> executeAll(const Execution& run, Plan plan, Progress& progress) {
   progress.first_there.insert(plan.first_there.begin(), plan.first_there.end());
   progress.pre_stops = plan.pre_stops;
+  progress.excused = plan.excused;
   progress.is_undoable = false;
   // A failover runs one plan per instance, and restores no endpoints.
   if (run.lease != nullptr && !run.push_moved) CCTL_CHECK(observeBefore(run, plan, progress));

@@ -49,9 +49,9 @@ std::set<HostName> hostsThatServe(const Progress& progress) {
   return hosts;
 }
 
-std::string firstFailure(const Results& results, bool unreachable) {
+std::string firstUnreachable(const Results& results) {
   for (const InstanceFailure& one : results.failures)
-    if (one.unreachable == unreachable) return one.text();
+    if (one.unreachable) return one.text();
   return "";
 }
 
@@ -73,7 +73,7 @@ std::optional<Error> whyRecoveryIsUndone(const Progress& progress) {
 
 bool isInterrupt(const Progress& progress) { return progress.error->code == Code::kCancelled; }
 
-// Proxies that cannot be reached may send clients to what earlier waves started.
+// See "Earlier batches stay" in failure_policy.h.
 bool earlierWavesMustStay(const Progress& progress, const FailurePolicy& policy) {
   return progress.results.views_unreachable && !policy.is_all_or_nothing && progress.wave_start > 0;
 }
@@ -195,19 +195,21 @@ Error withWayPastLostHost(const FailurePolicy& policy, Error error) {
 std::optional<Error> whyPlanEnds(const FailurePolicy& policy, size_t skipped_hosts,
                                  const Progress& progress) {
   if (policy.isRecovery()) return whyRecoveryIsUndone(progress);
-  const auto unhealthy = static_cast<size_t>(
-      std::ranges::count(progress.results.failures, false, &InstanceFailure::unreachable));
-  if (unhealthy > policy.most_failures) {
-    std::string text = firstFailure(progress.results, false);
+  std::vector<InstanceFailure> unhealthy = progress.results.failures;
+  std::erase_if(unhealthy, [&](const InstanceFailure& one) {
+    return one.unreachable || progress.excused.contains(one.id);
+  });
+  if (unhealthy.size() > policy.most_failures) {
+    std::string text = unhealthy.front().text();
     if (policy.most_failures > 0)
       text += fmt::format("; {} failed, and upgrade.max_failures is {}",
-                          counted(unhealthy, "instance"), policy.most_failures);
+                          counted(unhealthy.size(), "instance"), policy.most_failures);
     return Error{Code::kFailed, text};
   }
   const std::set<HostName> lost = progress.lostHosts();
   const size_t unreachable = lost.size() + skipped_hosts;
   if (lost.empty() || unreachable <= policy.most_unreachable) return std::nullopt;
-  std::string text = firstFailure(progress.results, true);
+  std::string text = firstUnreachable(progress.results);
   if (text.empty()) text = fmt::format("{} cannot be reached", *lost.begin());
   if (policy.most_unreachable > 0)
     text += fmt::format("; {} unreachable, and upgrade.max_unreachable is {}",

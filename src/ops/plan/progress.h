@@ -105,6 +105,7 @@ struct Progress {
   std::set<InstanceId> standbys;  // that were ready when the current wave began
   std::map<InstanceId, size_t> keeps;    // Wave::keeps, by the instances that the wave publishes
   bool heeds_lapses = false;             // see Plan
+  std::set<InstanceId> excused;          // see Plan
   bool fails_visitors = false;           // `upgrade.errors` has ended the plan
   std::vector<OldGeneration> pre_stops;  // of Plan::pre_stops, those that have not run
   Results results;
