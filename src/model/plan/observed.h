@@ -1,10 +1,13 @@
 // A generation as its host reports it, and how it differs from today's rendering.
 #pragma once
 
+#include <cstdint>
 #include <map>
+#include <optional>
 #include <string>
 #include <vector>
 
+#include "base/clock.h"
 #include "model/core/names.h"
 #include "model/core/takes.h"
 
@@ -25,6 +28,9 @@ struct Difference {
   Takes takes = Takes::kNewProcess;
   std::vector<std::string> new_volumes{};  // at paths where its container has no storage yet
   bool changes_user = false;
+  // Set if the edit tightens a bound beyond which the shim ends the process.
+  std::optional<uint64_t> lower_memory_bound{};
+  std::optional<Millis> shorter_start_timeout{};
   bool empty() const { return reasons.empty(); }
   bool isUpdate() const { return takes == Takes::kUpdate; }
   friend bool operator==(const Difference&, const Difference&) = default;

@@ -17,6 +17,7 @@
 #include "ops/ingress/ingress_checks.h"
 #include "ops/ingress/ingress_rules.h"
 #include "ops/ingress/passing_routes.h"
+#include "ops/plan/contradictions.h"
 #include "ops/plan/recovery.h"
 #include "ops/plan/unfit_hosts.h"
 #include "ops/ports/exposure.h"
@@ -90,6 +91,15 @@ void migrationIsInEffect(Check& c) {
              c.withDueHooks(fmt::format(
                  "{}: nothing was changed: the restored data may lack the pre_deploy of {}",
                  c.application(), c.wanted.version)));
+}
+
+void processesFitUpdate(Check& c) {
+  if (c.wanted.isRollback() || c.wanted.isMove()) return;
+  for (const std::string& text :
+       findContradictions(c.planned().snapshot, itemsOf<ReloadStep>(c.planned().plan)))
+    c.refuse(Code::kRefused, fmt::format("{}: nothing was changed: {}", c.wanted.service, text),
+             commandStep("tries it on new processes",
+                         fmt::format("deploy {} {} --force", c.application(), c.wanted.version)));
 }
 
 // ---- placement and hosts
@@ -399,6 +409,7 @@ constexpr CheckRow kChecks[] = {
     {Known::kPlan,       Applies::kToSpec,  Severity::kRefusal,  buildFitsCluster},
     {Known::kPlan,       Applies::kToSpec,  Severity::kRefusal,  maintenanceIsUndisturbed},
     {Known::kPlan,       Applies::kToSpec,  Severity::kRefusal,  defaultUserCanRun},
+    {Known::kPlan,       Applies::kToSpec,  Severity::kRefusal,  processesFitUpdate},
     {Known::kPlan,       Applies::kToSpec,  Severity::kWarning,  hostsAreSetUp},
     {Known::kPlan,       Applies::kToSpec,  Severity::kWarning,  dataIsKept},
     {Known::kPlan,       Applies::kToSpec,  Severity::kWarning,  releaseIsNewer},

@@ -110,6 +110,18 @@ void addChangedSecrets(const GenerationSpec& running, const GenerationSpec& fres
       found.reasons.push_back(fmt::format("secret {} changed", name));
 }
 
+void addTighterBounds(const GenerationSpec& running, const GenerationSpec& fresh,
+                      Difference& found) {
+  if (fresh.restart.memory_above.value_or(UINT64_MAX) <
+      running.restart.memory_above.value_or(UINT64_MAX))
+    found.lower_memory_bound = fresh.restart.memory_above;
+  const bool is_default =
+      fresh.may_start_late || (fresh.container && fresh.container->default_start_timeout);
+  if (!is_default && (fresh.start_timeout < running.start_timeout ||
+                      protocol::withUnsetApplied(running).may_start_late))
+    found.shorter_start_timeout = fresh.start_timeout;
+}
+
 // The volumes of `fresh` at whose paths `running` writes to its own layer.
 std::vector<std::string> volumesOverLayer(const ContainerSettings& running,
                                           const ContainerSettings& fresh) {
@@ -177,6 +189,7 @@ Difference differenceOf(const GenerationSpec& running, const GenerationSpec& fre
   if (found.empty() && edit.takes != Takes::kNothing) found.reasons.emplace_back("settings");
   // A changed secret that no text uses is stored all the same.
   found.takes = found.empty() ? Takes::kNothing : std::max(edit.takes, Takes::kUpdate);
+  addTighterBounds(running, fresh, found);
   found.changes_user = running.user != fresh.user;
   if (running.container && fresh.container)
     found.new_volumes = volumesOverLayer(*running.container, *fresh.container);
