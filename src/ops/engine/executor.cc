@@ -209,7 +209,12 @@ Result<std::optional<Shortfall>> executeSteps(const Execution& run, const Wave& 
 Result<void> containSetbacks(const Execution& run, Progress& progress, bool is_end,
                              std::optional<size_t> sample = {}) {
   if (!run.policy.is_supervised) return {};
+  std::vector<InstanceFailure> unconfirmed;
+  if (is_end) {
+    CCTL_TRY(unconfirmed, confirmReadiness(run, progress));
+  }
   auto [failures, has_lapse] = findSetbacks(run, progress, sample);
+  if (failures.empty()) failures = std::move(unconfirmed);
   std::vector<InstanceFailure> late;
   if (failures.empty() && has_lapse && progress.heeds_lapses) {
     CCTL_TRY(LastingLapses lapses, awaitEndOfLapses(run, progress, is_end));

@@ -16,6 +16,12 @@ struct LastingLapses {
 [[nodiscard]] Result<LastingLapses> awaitEndOfLapses(const Execution& run, const Progress& progress,
                                                      bool is_end);
 
+// Before a deploy is committed, asks each new instance whose check repeats once more. It waits
+// while one fails, and returns the lapses that follow. As in the first batch, the change is to
+// blame.
+[[nodiscard]] Result<std::vector<InstanceFailure>> confirmReadiness(const Execution& run,
+                                                                    const Progress& progress);
+
 // Tells the operator what else is known about the failures of a first batch.
 void explainWatchFailures(const Execution& run, const Progress& progress,
                           std::vector<InstanceFailure>& failures);
