@@ -283,6 +283,13 @@ static Result<OneOffRendering> renderWithHooks(const HostConnection& host,
     }
   }
   if (input.members != nullptr) render.members = *input.members;
+  if (input.peers != nullptr) {
+    render.peers = *input.peers;
+    if (Json facts = Json::parse(render.facts, nullptr, false); facts.is_object()) {
+      facts.erase("peers");
+      render.facts = dumpJson(facts);
+    }
+  }
   CCTL_TRY(auto links, linksFor(host, {*input.inventory, *input.manifest, *input.endpoints,
                                        input.facts, input.known_links}));
   for (const protocol::Link& link : links)

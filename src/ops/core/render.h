@@ -49,6 +49,7 @@ struct GenerationRequestInput {
   const RenderContext* context = nullptr;  // may be null if the templates or `facts` need none
   const std::vector<protocol::Link>* known_links = nullptr;  // see LinkSources::known
   const MemberLists* members = nullptr;                      // newer than those of `context`
+  const std::vector<PeerInstance>* peers = nullptr;          // newer than those in `facts`
   const protocol::BackupSpec* known_backup = nullptr;        // of what runs, without a `context`
 };
 

@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <csignal>
 
+#include "model/render/render.h"
 #include "ops/core/observe.h"
 #include "ops/data/data_presence.h"
 #include "ops/engine/steps.h"
@@ -13,12 +14,14 @@
 #include "ops/rendering/container_assets.h"
 #include "ops/rendering/container_network.h"
 #include "ops/rendering/render_context.h"
+#include "ops/rendering/renderings.h"
 #include "ops/runs/job_runs.h"
 #include "ops/serving/serving.h"
 #include "ops/serving_checks/peers.h"
 #include "ops/serving_checks/reload_checks.h"
 #include "ops/serving_checks/replica_set.h"
 #include "ops/state/data_owners.h"
+#include "protocol/generation_edits.h"
 #include "protocol/rendered_address.h"
 
 namespace cctl::ops {
@@ -176,6 +179,25 @@ Attempt attemptFrom(const Execution& run, const Placed& where,
                   spec->primary_probe}};
 }
 
+// A member that was stopped while another moved has the old list of `peers`. Its dependencies'
+// endpoints need nothing here, because a stopped instance follows them like a running one.
+Result<void> updatePeersOfStopped(const Execution& run, const OldGeneration& old) {
+  Operation& operation = run.operation;
+  if (run.lease == nullptr || !usesPeers(run.manifest(), run.setting.inventory->templates))
+    return {};
+  CCTL_TRY(const HostReport report,
+           reportOf(operation.fleet, old.host, run.service().str(), operation.cancel));
+  const auto* status = findGeneration(report.instances, old.id.index, old.generation);
+  if (status == nullptr || status->pid != 0) return {};
+  CCTL_TRY(const auto stored, generationOn(operation, old.place(), status->generation));
+  CCTL_TRY(const auto endpoints, endpointsFor(operation.registers, run.manifest()));
+  CCTL_TRY(const auto peers, placedPeers(operation, run.service()));
+  CCTL_TRY(const auto fresh,
+           renderAgain(operation, run.manifest(), old.host, stored, endpoints, &peers));
+  if (protocol::editBetween(stored, fresh).takes == Takes::kNothing) return {};
+  return run.effects.reconfigure(old.place(), fresh, 0);
+}
+
 Result<void> startOld(const Execution& run, const OldGeneration& old, const Progress& progress) {
   CCTL_TRY(const auto reply, run.effects.start(old.place(), old.generation, nullptr, false,
                                                guardOfStandbys(run, progress)));
@@ -271,6 +293,9 @@ StepResult perform(const Execution& run, const StartExistingStep& step, const Pr
       return {.error = error};
   std::vector<Attempt> attempts =
       attemptEach(run, step.items, run.operation.fleet.forks(), [&](const OldGeneration& old) {
+        if (const Result<void> updated = updatePeersOfStopped(run, old); !updated)
+          run.operation.events.warning(
+              old.id.text(), "may start with an old list of `peers`: " + updated.error().message);
         Attempt attempt =
             attemptFrom(run, old.place(),
                         run.effects.start(old.place(), old.generation, cancelWithoutLock(run)));

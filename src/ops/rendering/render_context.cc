@@ -87,6 +87,11 @@ Result<void> addMemberLists(Operation& operation, const Inventory& inventory,
   return {};
 }
 
+Result<std::vector<PeerInstance>> placedPeers(Operation& operation, const ServiceName& service) {
+  CCTL_TRY(const Desired desired, readDesired(operation.registers, service));
+  return withAddresses(operation, placementOf(service, desired));
+}
+
 Result<RunSetting> withDeployedContext(Operation& operation, RunSetting setting,
                                        const Placement& instances) {
   if (setting.context) return setting;

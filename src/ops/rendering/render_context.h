@@ -19,6 +19,10 @@ namespace cctl::ops {
                                           const Manifest& manifest, const Placement& placement,
                                           RenderContext& context);
 
+// The value of `peers` by the registry's placement.
+[[nodiscard]] Result<std::vector<PeerInstance>> placedPeers(Operation& operation,
+                                                            const ServiceName& service);
+
 // Gives `setting` the context of deployed instances, whose hosts may be new to them: the secrets
 // and variables that hosts keep, and the registry's placement with these instances there. It asks
 // nothing for a service that uses none of these, or if `setting` has a context.

@@ -14,7 +14,8 @@ namespace cctl::ops {
 Result<protocol::GenerationSpec> renderAgain(Operation& operation, const Manifest& manifest,
                                              const HostName& host,
                                              const protocol::GenerationSpec& running,
-                                             const EndpointsByService& endpoints) {
+                                             const EndpointsByService& endpoints,
+                                             const std::vector<PeerInstance>* peers) {
   RunSetting setting{&operation.inventory(), &manifest, Version(running.version),
                      running.release_digest};
   GenerationRequestInput input = setting.inputFor({manifest.service, running.index}, endpoints,
@@ -39,6 +40,7 @@ Result<protocol::GenerationSpec> renderAgain(Operation& operation, const Manifes
   CCTL_TRY(const MemberLists members,
            membersFor(operation, *input.inventory, *input.manifest, *input.endpoints));
   input.members = &members;
+  input.peers = peers;
   if (running.backup && !running.backup->only_restores) input.known_backup = &*running.backup;
   CCTL_TRY(const HostConnection* connection, operation.fleet.await(host));
   CCTL_TRY(protocol::GenerationSpec fresh, renderGeneration(*connection, input));
