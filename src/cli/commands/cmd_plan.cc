@@ -95,12 +95,13 @@ std::string serviceText(const ops::ServicePlan& plan, bool diff, const Painter& 
         painter.paint(
             Style::kBold,
             fmt::format("{}: {}", name,
-                        workText(plan.changes(), !plan.hooks.empty() || !plan.routes.empty()))) +
+                        workText(plan.changes(), !plan.hooks.empty() || !plan.routes.empty() || !plan.addresses.empty()))) +
         "\n";
   text += planText(plan.planned, plan.plan, painter);
   for (const ops::DeployHook hook : plan.hooks)
     text += fmt::format("    hook {} runs\n", ops::hookName(hook));
   for (const std::string& route : plan.routes) text += "    " + route + "\n";
+  for (const std::string& address : plan.addresses) text += "    " + address + "\n";
   text += dependantsText(plan.dependants);
   text = wrapped(text, painter.tableColumns());
   if (diff) text += diffText(plan.changes(), painter);
@@ -119,17 +120,23 @@ std::vector<PlannedChange> allChanges(const ops::Proposal& plan) {
 std::string summaryText(const ops::Proposal& plan) {
   const std::vector<PlannedChange> changes = allChanges(plan);
   size_t routes = 0;
-  for (const ops::ServicePlan& service : plan.services) routes += service.routes.size();
-  if (routes == 0) return countsText(changes);
-  return fmt::format("{}{} to change", changes.empty() ? "" : countsText(changes) + ", ",
-                     counted(routes, "route"));
+  size_t addresses = 0;
+  for (const ops::ServicePlan& service : plan.services) {
+    routes += service.routes.size();
+    addresses += service.addresses.size();
+  }
+  std::vector<std::string> parts;
+  if (!changes.empty() || routes + addresses == 0) parts.push_back(countsText(changes));
+  if (routes > 0) parts.push_back(counted(routes, "route") + " to change");
+  if (addresses > 0) parts.push_back(counted(addresses, "endpoint") + " to change");
+  return fmt::format("{}", fmt::join(parts, ", "));
 }
 
 // Whether there is nothing to say about it beyond "nothing to do".
 bool isUnchanged(const ops::ServicePlan& plan) {
   return !plan.version.empty() && !plan.isGone() && plan.plan.empty() && plan.plan.held.empty() &&
          plan.dependants.empty() && plan.hooks.empty() && plan.routes.empty() &&
-         plan.skipped.empty() && leftoverText(plan, Painter(false)).empty();
+         plan.addresses.empty() && plan.skipped.empty() && leftoverText(plan, Painter(false)).empty();
 }
 
 std::string clusterText(const Context& context, const ops::Proposal& plan) {
@@ -160,6 +167,7 @@ Json serviceJson(const ops::ServicePlan& plan, bool diff) {
   json["gone"] = plan.isGone();
   json["canary"] = plan.keepsCanary();
   json["edited"] = plan.edited;
+  json["addresses"] = plan.addresses;
   json["secrets_behind"] = plan.secrets_behind;
   json["unfinished"] = plan.unfinished;
   json["scale"] = ops::scaleJson(plan.ends_scale ? std::nullopt : plan.scale);

@@ -13,8 +13,9 @@ constexpr size_t kLeastFolded = 3;
 
 bool hasOnlyInstanceChanges(const ops::ServicePlan& plan) {
   return plan.goal == ops::Goal::kRollOut && plan.plan.held.empty() && plan.hooks.empty() &&
-         plan.routes.empty() && plan.dependants.empty() && plan.skipped.empty() &&
-         plan.stale_lock.empty() && plan.unfinished.empty() && !plan.backup_is_open;
+         plan.routes.empty() && plan.addresses.empty() && plan.dependants.empty() &&
+         plan.skipped.empty() && plan.stale_lock.empty() && plan.unfinished.empty() &&
+         !plan.backup_is_open;
 }
 
 // What happens to its instances and why, without their names and hosts. Empty: it is not folded.

@@ -46,14 +46,10 @@ bool isMisrecorded(const ServicePlan& plan, const Snapshot& snapshot) {
   const auto is_behind = [&](const InstanceId& id) {
     return desired.targets.behind.contains(id.index);
   };
-  const auto has_old_address = [&](const Endpoint& one) {
-    return desiredAddress(snapshot, one) != one.address;
-  };
   const bool has_become_process =
       desired.application == "" && plan.inventory->applicationOf(plan.service) != plan.service;
   return has_become_process || std::ranges::any_of(plan.plan.kept, is_behind) ||
-         (plan.skipped.empty() && (plan.planned.placement != placementOf(plan.service, desired) ||
-                                   std::ranges::any_of(snapshot.published, has_old_address)));
+         (plan.skipped.empty() && plan.planned.placement != placementOf(plan.service, desired));
 }
 
 bool hasOpenBackup(const Planned& planned) {
@@ -73,6 +69,12 @@ void addOtherWork(const WantedService& wanted, const SeenPlan& seen, ServicePlan
     plan.hooks = dueHooks(wanted.manifest().hooks, desired, seen.hooks, wanted.version.str(),
                           wanted.options.repeat_hooks);
   if (wanted.options.canary_only) std::erase(plan.hooks, DeployHook::kPostDeploy);
+  const Snapshot& snapshot = seen.planned.snapshot;
+  for (const Endpoint& one : readdressedEndpoints(snapshot))
+    if (std::ranges::contains(plan.plan.kept_running, one.instance, &ObservedInstance::id))
+      plan.addresses.push_back(fmt::format("{} is published at {}, in place of {}", one.instance,
+                                           one.address,
+                                           snapshot.endpointOf(one.instance.index)->address));
   if (!plan.plan.empty()) return;
   plan.backup_is_open = wanted.manifest().backup && hasOpenBackup(seen.planned);
   // Only a skipped host may know the variables that it runs with.
@@ -155,7 +157,8 @@ bool hasWork(const ServicePlan& plan) {
   if (plan.isGone() || !plan.stale_lock.empty()) return true;
   return plan.goal == Goal::kRollOut &&
          (plan.planned.manifest == nullptr || !plan.plan.empty() || !plan.hooks.empty() ||
-          plan.edited || plan.secrets_behind || plan.backup_is_open || !plan.unfinished.empty());
+          !plan.addresses.empty() || plan.edited || plan.secrets_behind || plan.backup_is_open ||
+          !plan.unfinished.empty());
 }
 
 // The processes of an application form one group. If there is any work, each service whose version

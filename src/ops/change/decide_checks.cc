@@ -192,6 +192,12 @@ void formerHostsAreListed(Check& c) {
                 "list that host until it is drained, or power it off and pass --skip-unreachable");
 }
 
+void newAddressesAnswer(Check& c) {
+  if (c.wanted.isRollback()) return;
+  for (const auto& [id, problem] : c.seen.plan->dead_addresses)
+    c.refuse(Code::kRefused, fmt::format("{}: nothing was changed: {}", id, problem));
+}
+
 void portsAreFree(Check& c) {
   for (const auto& [port, error] : c.seen.plan->taken_ports)
     if (!c.freed_ports.contains(port)) c.require(fail(error));
@@ -410,6 +416,7 @@ constexpr CheckRow kChecks[] = {
     {Known::kPlan,       Applies::kToSpec,  Severity::kRefusal,  maintenanceIsUndisturbed},
     {Known::kPlan,       Applies::kToSpec,  Severity::kRefusal,  defaultUserCanRun},
     {Known::kPlan,       Applies::kToSpec,  Severity::kRefusal,  processesFitUpdate},
+    {Known::kPlan,       Applies::kToSpec,  Severity::kRefusal,  newAddressesAnswer},
     {Known::kPlan,       Applies::kToSpec,  Severity::kWarning,  hostsAreSetUp},
     {Known::kPlan,       Applies::kToSpec,  Severity::kWarning,  dataIsKept},
     {Known::kPlan,       Applies::kToSpec,  Severity::kWarning,  releaseIsNewer},

@@ -26,6 +26,8 @@
 #include "ops/engine/predictions.h"
 #include "ops/ingress/ingress_checks.h"
 #include "ops/placement/placement_risks.h"
+#include "ops/plan/endpoint_health.h"
+#include "ops/ports/reachability.h"
 #include "ops/queries/past_clients.h"
 #include "ops/serving_checks/peers.h"
 #include "ops/state/read_sets.h"
@@ -189,6 +191,13 @@ Result<SeenPlan> observeRollout(Operation& operation, const Wanted& all,
   CCTL_TRY(seen.taken_ports, findTakenPorts(operation, wanted.manifest(), plan));
   CCTL_CHECK(observeFiles(operation, all, wanted, seen));
   if (wanted.isMove()) return seen;
+  // A process that is replaced or reloaded may yet begin to listen at a new address.
+  std::vector<Endpoint> moving = readdressedEndpoints(seen.planned.snapshot);
+  std::erase_if(moving, [&](const Endpoint& one) {
+    const auto kept = std::ranges::find(plan.kept_running, one.instance, &ObservedInstance::id);
+    return kept == plan.kept_running.end() || kept->difference.takes > Takes::kUpdate;
+  });
+  seen.dead_addresses = checkNewAddresses(operation, seen.planned.snapshot.published, moving);
   if (wanted.from_checkout) seen.unlisted_hosts = findUnlistedHosts(operation, seen.planned);
   CCTL_TRY(seen.replica_set_links, observeReplicaSetLinks(operation, seen.planned));
   seen.proxies_fit = checkProxiesFit(operation, wanted.manifest(), targetHosts(operation, intent));

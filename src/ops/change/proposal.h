@@ -29,10 +29,11 @@ struct ServicePlan {
   PlanInput planned;
   Plan plan;
   std::vector<DeployHook> hooks;
-  std::vector<std::string> routes;  // one text for each that changes
-  std::string stale_lock;           // its holder
-  bool edited = false;              // only the registry changes
-  bool secrets_behind = false;      // a host lacks its current values, and no instance changes
+  std::vector<std::string> routes;     // one text for each that changes
+  std::vector<std::string> addresses;  // the same, for the endpoints of processes that stay
+  std::string stale_lock;              // its holder
+  bool edited = false;                 // only the registry changes
+  bool secrets_behind = false;         // a host lacks its current values, and no instance changes
   bool backup_is_open = false;   // an instance awaits its restore, or its first backup has failed
   bool ends_https = false;       // for a name with an issued certificate
   bool restores_secret = false;  // to a value that somebody else has replaced

@@ -55,7 +55,8 @@ struct SeenPlan {
   std::string advice{};  // for the user, on dependencies that are not deployed
 
   // Whether the rest of the cluster can take the plan.
-  TakenPorts taken_ports{};             // fixed ports of new instances that are in use
+  TakenPorts taken_ports{};  // fixed ports of new instances that are in use
+  std::map<InstanceId, std::string> dead_addresses{};  // where a new `advertise` does not answer
   Result<void> dependents_render{};     // dependent services render without the dropped ports
   Result<void> proxies_fit{};           // the proxies' shims and HAProxy support the routes
   Result<void> chains_stay{};           // no certificate of `route.tls` loses its chain

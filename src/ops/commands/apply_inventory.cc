@@ -91,8 +91,8 @@ void addApplied(DeployOutcomes group, ApplyOutcome& all) {
   for (DeployOutcome& one : group) {
     const ServicePlan& plan =
         *std::ranges::find(all.proposal.services, one.service, &ServicePlan::service);
-    all.any_applied |= !error && (plan.isGone() || plan.edited || plan.secrets_behind ||
-                                  !plan.hooks.empty() || !one.plan.empty());
+    all.any_applied |= !error && (plan.isGone() || plan.edited || !plan.addresses.empty() ||
+                                  plan.secrets_behind || !plan.hooks.empty() || !one.plan.empty());
     one.failures.append_range(one.laterFailures());
     all.services.push_back({plan.service, plan.version, plan.isGone(), std::move(one)});
   }

@@ -11,6 +11,7 @@
 #include "ops/engine/instance_repair.h"
 #include "ops/engine/rendering_repair.h"
 #include "ops/ingress/deployed_routes.h"
+#include "ops/ports/reachability.h"
 #include "ops/rendering/deployed.h"
 #include "ops/serving_checks/view_checks.h"
 
@@ -84,8 +85,24 @@ void noteRepaired(Operation& operation, const Drift& one, Reconciled& result) {
   if (one.isWarning()) operation.events.warning(one.subject(), one.repaired);
 }
 
-Result<void> repairHealth(const Execution& run, const Snapshot& snapshot, const RepairRound& round,
+// An endpoint keeps an address that works until the new one does.
+void skipDeadAddresses(Operation& operation, const Snapshot& snapshot, RepairRound& round) {
+  std::vector<Endpoint> moving;
+  for (const Drift& one : round.differences)
+    if (one.kind == Wrong::kAddress) moving.push_back(*one.endpoint);
+  const auto problems = checkNewAddresses(operation, snapshot.published, moving);
+  if (problems.empty()) return;
+  for (const auto& [id, problem] : problems)
+    operation.warnOnce(id.text(), "keeps its published address: " + problem);
+  std::erase_if(round.differences, [&](const Drift& one) {
+    return one.kind == Wrong::kAddress && problems.contains(one.id);
+  });
+  round.plan = planHealth(round.differences, snapshot);
+}
+
+Result<void> repairHealth(const Execution& run, const Snapshot& snapshot, RepairRound round,
                           Reconciled& result) {
+  skipDeadAddresses(run.operation, snapshot, round);
   std::set<HostName> caught_up;
   for (const Drift& one : round.differences)
     if (one.kind == Wrong::kObsoleteSkip) caught_up.insert(one.host);

@@ -9,6 +9,7 @@
 #include "ops/engine/dependants.h"
 #include "ops/engine/drain_connections.h"
 #include "ops/engine/steps.h"
+#include "ops/ports/reachability.h"
 #include "ops/rendering/deployed.h"
 #include "ops/serving_checks/view_checks.h"
 #include "ops/state/data_owners.h"
@@ -80,7 +81,7 @@ Result<std::vector<Endpoint>> endpointsOf(const Execution& run, const std::vecto
         running != progress.results.started.end() && !running->second.is_job) {
       CCTL_TRY(endpoints.emplace_back(), endpointOf(run, id, running->second));
     }
-  return endpoints;
+  return withWorkingAddresses(run.operation, progress.published, std::move(endpoints));
 }
 
 Result<void> awaitViewsOf(const Execution& run, StaleViews stale, const Progress& progress,
@@ -178,10 +179,12 @@ Result<std::vector<Endpoint>> endpointsToKeep(const Execution& run, const Plan& 
       if (spec.container) running.bound_address = spec.container->address;
     }
     CCTL_TRY(Endpoint endpoint, endpointOf(run, one.id, running));
-    if (!one.job && std::find(progress.published.begin(), progress.published.end(), endpoint) ==
-                        progress.published.end())
-      endpoints.push_back(std::move(endpoint));
+    if (!one.job) endpoints.push_back(std::move(endpoint));
   }
+  endpoints = withWorkingAddresses(run.operation, progress.published, std::move(endpoints));
+  std::erase_if(endpoints, [&](const Endpoint& one) {
+    return std::ranges::contains(progress.published, one);
+  });
   return endpoints;
 }
 

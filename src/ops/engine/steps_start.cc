@@ -145,16 +145,24 @@ void warnOfLimits(const Execution& run,
                                                fmt::join(hosts, ", "), limit));
 }
 
-// The host is asked only if its address has changed since the rendering.
+// Empty for the host's address. The host is asked only if that has changed since the rendering.
 std::string boundAddressOf(const Execution& run, const Placed& where,
                            const protocol::GenerationSpec& spec) {
   const auto host = run.operation.fleet.await(where.host);
   if (!host || (*host)->published_address == protocol::renderedAddress(spec)) return "";
   if (const auto report = reportOf(run.operation.fleet, where.host, spec.service, nullptr))
     for (const protocol::InstanceStatus& status : report->instances)
-      if (status.index == spec.index && status.generation == spec.generation)
+      if (status.index == spec.index && status.generation == spec.generation &&
+          !status.bound_address.empty())
         return status.bound_address;
-  return "";
+  const auto at = [&](const std::string& address) {
+    return std::vector{readyEndpoint(where, address, Version(spec.version), spec.ports)};
+  };
+  const std::string rendered = protocol::renderedAddress(spec);
+  const bool stays =
+      !rendered.empty() &&
+      !checkNewAddresses(run.operation, at(rendered), at((*host)->published_address)).empty();
+  return stays ? rendered : "";
 }
 
 // What a start or restart of an existing generation came to.

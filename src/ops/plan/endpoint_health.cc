@@ -80,10 +80,7 @@ std::optional<Millis> returnsIn(const Snapshot& snapshot, const Endpoint& endpoi
 }
 
 void addAddresses(const Snapshot& snapshot, std::vector<Drift>& found) {
-  for (Endpoint endpoint : snapshot.published) {
-    const std::string address = desiredAddress(snapshot, endpoint);
-    if (address == endpoint.address) continue;
-    endpoint.address = address;
+  for (const Endpoint& endpoint : readdressedEndpoints(snapshot)) {
     found.push_back({.kind = Wrong::kAddress,
                      .id = endpoint.instance,
                      .host = endpoint.host,
@@ -95,12 +92,17 @@ void addAddresses(const Snapshot& snapshot, std::vector<Drift>& found) {
 
 }  // namespace
 
-std::string desiredAddress(const Snapshot& snapshot, const Endpoint& endpoint) {
-  const auto host = snapshot.hosts.find(endpoint.host);
-  if (host == snapshot.hosts.end() || host->second.address.empty()) return endpoint.address;
-  const protocol::InstanceStatus* status = statusBehind(endpoint, host->second.instances);
-  return status == nullptr || status->bound_address.empty() ? host->second.address
-                                                            : status->bound_address;
+std::vector<Endpoint> readdressedEndpoints(const Snapshot& snapshot) {
+  std::vector<Endpoint> moved;
+  for (const Endpoint& endpoint : snapshot.published) {
+    const auto host = snapshot.hosts.find(endpoint.host);
+    if (host == snapshot.hosts.end() || host->second.address.empty()) continue;
+    const protocol::InstanceStatus* status = statusBehind(endpoint, host->second.instances);
+    const bool is_bound = status != nullptr && !status->bound_address.empty();
+    const std::string& address = is_bound ? status->bound_address : host->second.address;
+    if (address != endpoint.address) moved.emplace_back(endpoint).address = address;
+  }
+  return moved;
 }
 
 Sight sightOf(const Endpoint& endpoint, const std::vector<protocol::InstanceStatus>& report) {

@@ -121,6 +121,40 @@ std::map<Placed, std::string> checkReachable(Operation& operation, const Manifes
   return problems;
 }
 
+std::map<InstanceId, std::string> checkNewAddresses(Operation& operation,
+                                                    const std::vector<Endpoint>& published,
+                                                    const std::vector<Endpoint>& fresh) {
+  std::map<InstanceId, std::string> problems;
+  for (const Endpoint& one : fresh) {
+    const auto old = std::ranges::find(published, one.instance, &Endpoint::instance);
+    if (old == published.end() || old->host != one.host || old->address == one.address) continue;
+    Endpoint refused = one;
+    const auto silent = silentPorts(operation, one).value_or(std::set<std::string>());
+    std::erase_if(refused.ports, [&](const auto& port) { return !silent.contains(port.first); });
+    refused.address = old->address;
+    const auto silent_before = silentPorts(operation, refused).value_or(silent);
+    for (const auto& [name, port] : refused.ports)
+      if (!silent_before.contains(name))
+        problems.try_emplace(
+            one.instance,
+            fmt::format(
+                "port {} ({}) answers at {}, but not at the new address {}; let the program "
+                "listen there, or correct the `advertise` of {}",
+                name, port, old->address, one.address, one.host));
+  }
+  return problems;
+}
+
+std::vector<Endpoint> withWorkingAddresses(Operation& operation,
+                                           const std::vector<Endpoint>& published,
+                                           std::vector<Endpoint> fresh) {
+  const auto problems = checkNewAddresses(operation, published, fresh);
+  for (Endpoint& one : fresh)
+    if (problems.contains(one.instance))
+      one.address = std::ranges::find(published, one.instance, &Endpoint::instance)->address;
+  return fresh;
+}
+
 std::set<std::string> routedPorts(const Manifest& manifest) {
   std::set<std::string> names;
   for (const HttpRoute& route : manifest.routes)

@@ -30,6 +30,16 @@ std::map<Placed, std::string> checkReachable(Operation& operation, const Manifes
                                              const std::vector<Endpoint>& fresh,
                                              const std::set<std::string>& answering);
 
+// For endpoints whose host has a new address. Returns a problem for each of `fresh` that refuses
+// a connection on a port that still answers at its address in `published`.
+std::map<InstanceId, std::string> checkNewAddresses(Operation& operation,
+                                                    const std::vector<Endpoint>& published,
+                                                    const std::vector<Endpoint>& fresh);
+// `fresh`, in which those endpoints keep their published address.
+std::vector<Endpoint> withWorkingAddresses(Operation& operation,
+                                           const std::vector<Endpoint>& published,
+                                           std::vector<Endpoint> fresh);
+
 // The names of the ports that the manifest's routes lead to.
 std::set<std::string> routedPorts(const Manifest& manifest);
 
