@@ -3,11 +3,13 @@
 #pragma once
 
 #include <algorithm>
+#include <charconv>
 #include <concepts>
 #include <limits>
 #include <map>
 #include <nlohmann/json.hpp>
 #include <optional>
+#include <set>
 #include <string>
 #include <type_traits>
 #include <utility>
@@ -15,6 +17,7 @@
 
 #include "base/clock.h"
 #include "base/json.h"
+#include "model/core/names.h"
 #include "protocol/events.h"
 
 namespace cctl::protocol {
@@ -56,6 +59,11 @@ class FieldWriter {
   void maybe(const char* key, const T& value) {
     if (!(value == T{})) (*this)(key, value);
   }
+  // Always written, but missing in what older releases have stored.
+  template <typename T>
+  void added(const char* key, const T& value) {
+    (*this)(key, value);
+  }
   std::string take() {
     close();
     return std::move(text_);
@@ -73,11 +81,18 @@ class FieldWriter {
     text_ += ']';
   }
   template <typename T>
-  void write(const std::map<std::string, T>& values) {
+  void write(const std::set<T>& values) {
+    write(std::vector<T>(values.begin(), values.end()));
+  }
+  template <typename Key, typename T>
+  void write(const std::map<Key, T>& values) {
     text_ += '{';
     for (const auto& [key, value] : values) {
       if (&key != &values.begin()->first) text_ += ',';
-      write(key);
+      if constexpr (std::is_integral_v<Key>)
+        write(std::to_string(key));
+      else
+        write(key);
       text_ += ':';
       write(value);
     }
@@ -102,6 +117,11 @@ class FieldWriter {
     text_ += value;
     text_ += '"';
   }
+  template <typename Tag>
+  void write(const Name<Tag>& name) {
+    write(name.str());
+  }
+  void write(const InstanceId& id) { write(id.text()); }
   void write(bool value) { text_ += value ? "true" : "false"; }
   void write(Millis value) { write(value.count()); }
   void write(WallTime value) { write(formatTime(value)); }
@@ -154,6 +174,10 @@ class FieldReader {
     const auto found = json_.find(key);
     if (found != json_.end()) readNamed(key, *found, value);
   }
+  template <typename T>
+  void added(const char* key, T& value) {
+    maybe(key, value);
+  }
   const std::string& problem() const { return problem_; }
 
  private:
@@ -174,11 +198,42 @@ class FieldReader {
     return {};
   }
   template <typename T>
-  static std::string read(const Json& json, std::map<std::string, T>& values) {
+  static std::string read(const Json& json, std::set<T>& values) {
+    std::vector<T> list;
+    std::string problem = read(json, list);
+    values = std::set<T>(list.begin(), list.end());
+    return problem;
+  }
+  template <typename Key, typename T>
+  static std::string read(const Json& json, std::map<Key, T>& values) {
     if (!json.is_object()) return "not an object";
     values.clear();
-    for (const auto& [key, item] : json.items())
+    for (const auto& [text, item] : json.items()) {
+      Key key{};
+      if constexpr (std::is_integral_v<Key>) {
+        const char* const end = text.data() + text.size();
+        const auto parsed = std::from_chars(text.data(), end, key);
+        if (parsed.ec != std::errc() || parsed.ptr != end || key < 0)
+          return fmt::format("\"{}\" is not an index", text);
+      } else {
+        key = Key(text);
+      }
       if (std::string problem = read(item, values[key]); !problem.empty()) return problem;
+    }
+    return {};
+  }
+  template <typename Tag>
+  static std::string read(const Json& json, Name<Tag>& name) {
+    std::string text;
+    std::string problem = read(json, text);
+    name = Name<Tag>(std::move(text));
+    return problem;
+  }
+  static std::string read(const Json& json, InstanceId& id) {
+    if (!json.is_string()) return "not a string";
+    const auto parsed = parseInstanceId(json.get<std::string>());
+    if (!parsed) return parsed.error().message;
+    id = *parsed;
     return {};
   }
   template <typename T>

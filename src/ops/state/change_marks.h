@@ -44,13 +44,5 @@ struct SettingsMark {
   std::map<std::string, std::string> rolled_back{};  // the version of each such spec, by its digest
   std::set<std::string> with_version{};  // those whose rollback has also changed the version
 };
-Json encodeSettingsMark(const SettingsMark& mark);
-// Throws what nlohmann::json throws.
-SettingsMark decodeSettingsMark(const Json& json);
-
-// Like the targets, the marks are void once an older build has deployed.
-Json encodeMarks(const ChangeMarks& marks, const TargetSeals& seals);
-// Throws what nlohmann::json throws.
-ChangeMarks decodeMarks(const Json& json, const TargetSeals& seals);
 
 }  // namespace cctl::ops

@@ -1,7 +1,9 @@
 #include "ops/state/change_record.h"
 
 #include <array>
-#include <nlohmann/json.hpp>
+#include <stdexcept>
+
+#include "ops/state/change_fields.h"
 
 namespace cctl::ops {
 namespace {
@@ -48,37 +50,12 @@ std::string ChangeRecord::actor() const {
   return identity.text() + (ssh_login.empty() ? "" : " via SSH as " + ssh_login);
 }
 
-Json encodeChange(const ChangeRecord& change) {
-  const Identity& who = change.identity;
-  Json json{{"login", who.login},
-            {"machine", who.machine},
-            {"boot_id", who.boot_id},
-            {"pid", who.pid},
-            {"ci_job", who.ci_job},
-            {"command", change.command},
-            {"began", formatTime(change.began)},
-            {"id", change.id},
-            {"action", change.action},
-            {"from", change.from},
-            {"to", change.to},
-            {"signed_by", change.signed_by}};
-  if (!change.ssh_login.empty()) json["ssh_login"] = change.ssh_login;
-  return json;
-}
+Json encodeChange(const ChangeRecord& change) { return fieldsJson(change); }
 
 ChangeRecord decodeChange(const Json& json) {
-  ChangeRecord change;
-  change.identity = {json.at("login"), json.at("machine"), json.at("boot_id"), json.at("pid"),
-                     json.at("ci_job")};
-  change.ssh_login = json.value("ssh_login", "");
-  change.command = json.at("command");
-  change.began = parseTime(json.at("began").get<std::string>()).value_or(WallTime{});
-  change.id = json.at("id");
-  change.action = json.at("action");
-  change.from = json.at("from");
-  change.to = json.at("to");
-  change.signed_by = json.at("signed_by").get<std::vector<std::string>>();
-  return change;
+  Result<ChangeRecord> change = protocol::decodeFields<ChangeRecord>(json);
+  if (!change) throw std::invalid_argument(change.error().message);
+  return std::move(*change);
 }
 
 }  // namespace cctl::ops

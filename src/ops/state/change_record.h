@@ -61,7 +61,7 @@ struct ChangeEnd {
   static ChangeEnd of(const std::optional<Error>& error);
 };
 
-// As an object of a register's value. Decoding throws what nlohmann::json throws; callers catch.
+// For the history, whose digests also cover unknown fields. Decoding throws std::invalid_argument.
 Json encodeChange(const ChangeRecord& change);
 ChangeRecord decodeChange(const Json& json);
 

@@ -1,24 +1,24 @@
 #include "ops/state/cluster_release.h"
 
-#include <nlohmann/json.hpp>
+#include <climits>
 
 #include "base/build.h"
+#include "ops/state/record_codec.h"
 
 namespace cctl::ops {
+
+CCTL_DESCRIBE(ClusterRelease) { v("release", m.release), v("since", m.since); }
+
 namespace {
 
 constexpr int kClusterReleaseFormat = 3;
 
+// Any format will do: a client must learn from it that it is too old.
 Result<ClusterRelease> decodeClusterRelease(const protocol::RegisterValue& stored) {
-  if (stored.value.isNull()) return ClusterRelease();
-  CCTL_TRY(const Json json, parseJson(stored.value.text));
-  const auto text_of = [&](const char* key) {
-    return json.contains(key) && json[key].is_string() ? json[key].get<std::string>() : "";
-  };
-  const Result<WallTime> since = parseTime(text_of("since"));
-  if (text_of("release").empty() || !since)
-    return fail(Code::kCorrupt, "{}: the release or its time is missing", kClusterReleaseKey);
-  return ClusterRelease{text_of("release"), *since};
+  CCTL_TRY(const auto cluster,
+           readRecord<ClusterRelease>(stored.value, kClusterReleaseKey, INT_MAX));
+  if (stored.value.isNull() || !cluster.release.empty()) return cluster;
+  return fail(Code::kCorrupt, "{}: the release is missing", kClusterReleaseKey);
 }
 
 }  // namespace
@@ -45,10 +45,9 @@ Result<void> raiseClusterRelease(registry::Registers& registers, WallTime now) {
   const auto raise = [&](const protocol::RegisterValue& stored) -> Result<JsonText> {
     CCTL_TRY(const ClusterRelease cluster, decodeClusterRelease(stored));
     CCTL_CHECK(checkNotNewer(cluster));
-    return JsonText{
-        dumpJson({{"format", kClusterReleaseFormat},
-                  {"release", thisBuild().version},
-                  {"since", formatTime(cluster.release.empty() ? now : cluster.since)}})};
+    return writeRecord(ClusterRelease{std::string(thisBuild().version),
+                                      cluster.release.empty() ? now : cluster.since},
+                       kClusterReleaseFormat);
   };
   return registry::update(registers, kClusterReleaseKey, raise).transform([](const auto&) {});
 }

@@ -3,47 +3,54 @@
 #include <sstream>
 
 #include <algorithm>
-#include <nlohmann/json.hpp>
 
-#include "base/stored_format.h"
 #include "model/core/utf8.h"
+#include "ops/state/record_codec.h"
 
 namespace cctl::ops {
+
+CCTL_DESCRIBE(GitCommit) {
+  v("id", m.id), v("at", m.at), v("uncommitted", m.uncommitted), v.added("subject", m.subject);
+  v.maybe("built_for", m.bundled.cluster), v.maybe("bundled", m.bundled.digests);
+}
+
 namespace {
 
-constexpr int kCommitsFormat = 1;
 constexpr size_t kDeploysWithCommits = 100;
 constexpr size_t kLongestSubject = 120;
 
+// An invalid commit counts as none, and leaves the others readable.
+struct StoredDeploy {
+  DeployCommits plain{};
+  JsonText inventory{};
+  JsonText source{};
+};
+CCTL_DESCRIBE(StoredDeploy) {
+  v("operation", m.plain.operation), v("version", m.plain.version), v("inventory", m.inventory);
+  v("source", m.source), v.added("settings", m.plain.settings), v.added("spec", m.plain.spec);
+  v.added("procfile", m.plain.procfile), v.added("job_from", m.plain.job_from);
+  v.added("job_edits", m.plain.job_edits);
+}
+struct StoredCommits {
+  std::vector<StoredDeploy> deploys{};
+};
+CCTL_DESCRIBE(StoredCommits) { v("deploys", m.deploys); }
+
 JsonText encodeCommitLog(const CommitLog& log) {
-  Json list = Json::array();
+  StoredCommits stored;
   for (const DeployCommits& one : log.deploys)
-    list.push_back({{"operation", one.operation},
-                    {"version", one.version},
-                    {"inventory", commitJson(one.inventory)},
-                    {"source", sourceJson(one.source)},
-                    {"settings", one.settings},
-                    {"procfile", one.procfile},
-                    {"spec", one.spec},
-                    {"job_from", one.job_from},
-                    {"job_edits", one.job_edits}});
-  return {dumpJson({{"format", kCommitsFormat}, {"deploys", list}})};
+    stored.deploys.push_back(
+        {one, {dumpJson(commitJson(one.inventory))}, {dumpJson(sourceJson(one.source))}});
+  return writeRecord(stored);
 }
 
-Result<CommitLog> decodeCommitLog(const protocol::RegisterValue& stored) {
+Result<CommitLog> decodeCommitLog(const protocol::RegisterValue& value) {
+  CCTL_TRY(StoredCommits stored, readRecord<StoredCommits>(value.value, "commits"));
   CommitLog log;
-  if (stored.value.isNull()) return log;
-  CCTL_TRY(const Json json, parseJson(stored.value.text));
-  CCTL_CHECK(refuseNewerFormat(json, kCommitsFormat, "register commits"));
-  try {
-    for (const Json& one : json.at("deploys"))
-      log.deploys.push_back(
-          {one.at("operation"), one.at("version"), commitFromJson(one.at("inventory")),
-           commitFromJson(one.at("source")), one.value("settings", std::vector<std::string>()),
-           one.value("procfile", ProcfileDigests()), one.value("spec", ""),
-           one.value("job_from", ""), one.value("job_edits", std::vector<std::string>())});
-  } catch (const Json::exception& error) {
-    return fail(Code::kCorrupt, "register commits: {}", jsonProblem(error));
+  for (auto& [plain, inventory, source] : stored.deploys) {
+    plain.inventory = commitFromJson(Json::parse(inventory.text));
+    plain.source = commitFromJson(Json::parse(source.text));
+    log.deploys.push_back(std::move(plain));
   }
   return log;
 }
@@ -66,36 +73,20 @@ GitCommit parseGitCommit(const std::string& line) {
 
 Json commitJson(const std::optional<GitCommit>& commit) {
   if (!commit) return {};
-  return {{"id", commit->id},
-          {"at", formatTime(commit->at)},
-          {"uncommitted", commit->uncommitted},
-          {"subject", commit->subject}};
+  return fieldsJson(GitCommit{commit->id, commit->at, commit->uncommitted, {}, commit->subject});
 }
 
 Json sourceJson(const std::optional<GitCommit>& commit) {
-  Json json = commitJson(commit);
-  if (commit && !commit->bundled.digests.empty()) {
-    json["built_for"] = commit->bundled.cluster;
-    json["bundled"] = commit->bundled.digests;
-  }
-  return json;
+  return commit && !commit->bundled.digests.empty() ? fieldsJson(*commit) : commitJson(commit);
 }
 
 std::optional<GitCommit> commitFromJson(const Json& json) {
-  if (!json.is_object()) return std::nullopt;
-  try {
-    GitCommit commit{
-        json.at("id"),
-        parseTime(json.at("at").get<std::string>()).value_or(WallTime()),
-        json.at("uncommitted"),
-        {json.value("built_for", ""), json.value("bundled", std::map<std::string, std::string>())},
-        printable(json.value("subject", ""), kLongestSubject)};
-    const bool is_hash = (commit.id.size() == 40 || commit.id.size() == 64) &&
-                         commit.id.find_first_not_of("0123456789abcdef") == std::string::npos;
-    return is_hash ? std::optional(std::move(commit)) : std::nullopt;
-  } catch (const Json::exception&) {
+  Result<GitCommit> commit = protocol::decodeFields<GitCommit>(json);
+  if (!commit || (commit->id.size() != 40 && commit->id.size() != 64) ||
+      commit->id.find_first_not_of("0123456789abcdef") != std::string::npos)
     return std::nullopt;
-  }
+  commit->subject = printable(commit->subject, kLongestSubject);
+  return std::move(*commit);
 }
 
 DeployCommits CommitLog::ofOperation(const std::string& id) const {

@@ -1,42 +1,30 @@
 #include "ops/state/data_owners.h"
 
 #include <algorithm>
-#include <nlohmann/json.hpp>
 
-#include "base/stored_format.h"
+#include "ops/state/record_codec.h"
 
 namespace cctl::ops {
 namespace {
 
-constexpr int kDataOwnersFormat = 1;
+struct StoredOwner {
+  HostName host{};
+  std::string left_at{};  // empty: it has not left
+  bool is_unused = false;
+};
+CCTL_DESCRIBE(StoredOwner) {
+  v("host", m.host), v("left_at", m.left_at), v.added("unused", m.is_unused);
+}
+struct StoredOwners {
+  std::map<int, StoredOwner> owners{};
+};
+CCTL_DESCRIBE(StoredOwners) { v("owners", m.owners); }
 
 std::string dataOwnersKey(const ServiceName& service) { return "data/" + service.str(); }
 
-JsonText encodeDataOwners(const DataOwners& owners) {
-  Json all = Json::object();
-  for (const auto& [index, owner] : owners)
-    all[std::to_string(index)] = {{"host", owner.host.str()},
-                                  {"left_at", owner.left_at ? formatTime(*owner.left_at) : ""},
-                                  {"unused", owner.is_unused}};
-  return {dumpJson(Json{{"format", kDataOwnersFormat}, {"owners", all}})};
-}
-
-Result<DataOwners> decodeDataOwners(const JsonText& value, const std::string& key) {
-  DataOwners owners;
-  if (value.isNull()) return owners;
-  CCTL_TRY(const Json json, parseJson(value.text));
-  CCTL_CHECK(refuseNewerFormat(json, kDataOwnersFormat, "register " + key));
-  try {
-    for (const auto& [index, one] : json.at("owners").items()) {
-      DataOwner& owner = owners[std::stoi(index)];
-      owner.host = HostName(one.at("host").get<std::string>());
-      if (const auto at = parseTime(one.at("left_at").get<std::string>())) owner.left_at = *at;
-      owner.is_unused = one.value("unused", false);
-    }
-  } catch (const std::exception& error) {
-    return fail(Code::kCorrupt, "register {}: {}", key, jsonProblem(error));
-  }
-  return owners;
+DataOwner ownerFrom(const StoredOwner& stored) {
+  const Result<WallTime> left_at = parseTime(stored.left_at);
+  return {stored.host, left_at ? std::optional(*left_at) : std::nullopt, stored.is_unused};
 }
 
 // Calls `edit` with the owner of each instance, which is empty if none is recorded.
@@ -44,22 +32,24 @@ Result<void> editDataOwners(registry::Registers& registers, const Placement& ins
                             const std::function<void(const Placed&, DataOwner&)>& edit) {
   if (instances.empty()) return {};
   const std::string key = dataOwnersKey(instances.front().instance.service);
-  CCTL_CHECK(registry::update(registers, key,
-                              [&](const protocol::RegisterValue& stored) -> Result<JsonText> {
-                                CCTL_TRY(DataOwners after, decodeDataOwners(stored.value, key));
-                                for (const Placed& one : instances)
-                                  edit(one, after[one.instance.index]);
-                                return encodeDataOwners(after);
-                              }));
+  CCTL_CHECK(updateRecord<StoredOwners>(registers, key, [&](StoredOwners& record) {
+    for (const Placed& one : instances) {
+      StoredOwner& stored = record.owners[one.instance.index];
+      DataOwner owner = ownerFrom(stored);
+      edit(one, owner);
+      stored = {owner.host, owner.left_at ? formatTime(*owner.left_at) : "", owner.is_unused};
+    }
+  }));
   return {};
 }
 
 }  // namespace
 
 Result<DataOwners> readDataOwners(registry::Registers& registers, const ServiceName& service) {
-  const std::string key = dataOwnersKey(service);
-  CCTL_TRY(const protocol::RegisterValue stored, registers.read(key));
-  return decodeDataOwners(stored.value, key);
+  CCTL_TRY(const auto record, readRecord<StoredOwners>(registers, dataOwnersKey(service)));
+  DataOwners owners;
+  for (const auto& [index, stored] : record.owners) owners[index] = ownerFrom(stored);
+  return owners;
 }
 
 Result<void> recordDataOwners(registry::Registers& registers, const Placement& owners,

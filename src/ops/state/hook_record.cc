@@ -1,53 +1,30 @@
 #include "ops/state/hook_record.h"
 
 #include <algorithm>
-#include <nlohmann/json.hpp>
+#include <array>
+#include <utility>
 
-#include "base/stored_format.h"
+#include "ops/state/record_codec.h"
 
 namespace cctl::ops {
+
+static auto enumNames(DeployHook /*hook*/) {
+  const auto named = [](DeployHook hook) { return std::pair(hook, hookName(hook)); };
+  return std::array{named(DeployHook::kPreDeploy), named(DeployHook::kPostDeploy)};
+}
+CCTL_DESCRIBE(HookRun) {
+  v("hook", m.hook), v("version", m.version), v("host", m.host), v("id", m.id);
+}
+CCTL_DESCRIBE(HookRecord) {
+  v("running", m.running), v("prepared", m.prepared), v("post_due", m.post_due);
+  v.added("undone", m.undone);
+}
+
 namespace {
 
-constexpr int kHookRecordFormat = 1;
 constexpr size_t kMostPrepared = 200;
 
 std::string hookRecordKey(const ServiceName& service) { return "hooks/" + service.str(); }
-
-JsonText encodeHookRecord(const HookRecord& record) {
-  Json running;
-  if (const auto& run = record.running)
-    running = {{"hook", hookName(run->hook)},
-               {"version", run->version},
-               {"host", run->host.str()},
-               {"id", run->id}};
-  return {dumpJson(Json{{"format", kHookRecordFormat},
-                        {"running", running},
-                        {"prepared", record.prepared},
-                        {"post_due", record.post_due},
-                        {"undone", record.undone}})};
-}
-
-Result<HookRecord> decodeHookRecord(const JsonText& value, const std::string& key) {
-  HookRecord record;
-  if (value.isNull()) return record;
-  CCTL_TRY(const Json json, parseJson(value.text));
-  CCTL_CHECK(refuseNewerFormat(json, kHookRecordFormat, "register " + key));
-  try {
-    record.prepared = json.at("prepared").get<std::vector<std::string>>();
-    record.post_due = json.at("post_due");
-    record.undone = json.value("undone", record.undone);
-    if (const Json& run = json.at("running"); !run.is_null()) {
-      const bool is_post = run.at("hook").get<std::string>() == hookName(DeployHook::kPostDeploy);
-      record.running =
-          HookRun{is_post ? DeployHook::kPostDeploy : DeployHook::kPreDeploy,
-                  run.at("version").get<std::string>(), HostName(run.at("host").get<std::string>()),
-                  run.at("id").get<std::string>()};
-    }
-    return record;
-  } catch (const std::exception& error) {
-    return fail(Code::kCorrupt, "register {}: {}", key, jsonProblem(error));
-  }
-}
 
 }  // namespace
 
@@ -78,21 +55,19 @@ bool isNewVersion(const Desired& desired, const std::string& version) {
 }
 
 Result<HookRecord> readHookRecord(registry::Registers& registers, const ServiceName& service) {
-  const std::string key = hookRecordKey(service);
-  CCTL_TRY(const protocol::RegisterValue stored, registers.read(key));
-  return decodeHookRecord(stored.value, key);
+  return readRecord<HookRecord>(registers, hookRecordKey(service));
 }
 
 Result<void> updateHookRecord(registry::Registers& registers, const ServiceName& service,
                               const std::function<void(HookRecord&)>& change) {
   const std::string key = hookRecordKey(service);
-  CCTL_CHECK(registry::update(registers, key,
-                              [&](const protocol::RegisterValue& stored) -> Result<JsonText> {
-                                CCTL_TRY(HookRecord record, decodeHookRecord(stored.value, key));
-                                change(record);
-                                if (record.empty()) return JsonText{};
-                                return encodeHookRecord(record);
-                              }));
+  CCTL_CHECK(registry::update(
+      registers, key, [&](const protocol::RegisterValue& stored) -> Result<JsonText> {
+        CCTL_TRY(HookRecord record, readRecord<HookRecord>(stored.value, key));
+        change(record);
+        if (record.empty()) return JsonText{};
+        return writeRecord(record);
+      }));
   return {};
 }
 

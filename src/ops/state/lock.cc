@@ -3,11 +3,10 @@
 #include <signal.h>
 
 #include <cerrno>
-#include <nlohmann/json.hpp>
 
 #include "base/file.h"
-#include "base/stored_format.h"
 #include "base/text.h"
+#include "ops/state/change_fields.h"
 #include "ops/state/history.h"
 #include "ops/state/lock_queue.h"
 #include "registry/membership.h"
@@ -15,7 +14,6 @@
 namespace cctl::ops {
 namespace {
 
-constexpr int kLockFormat = 1;
 constexpr Millis kPollEvery{300};
 // Most repairs end within this time, which is less than it takes to displace one.
 constexpr Millis kUsualRepair{3'000};
@@ -123,32 +121,21 @@ Error heldBySomebody(const LockState& lock, Millis waited) {
 
 uint64_t fencingToken(uint64_t revision) { return registry::raisedTo(1, revision); }
 
-JsonText encodeLock(const LockValue& value) {
-  Json json = encodeChange(value.holder);
-  json["format"] = kLockFormat;
+CCTL_DESCRIBE(LockValue) {
+  describe(v, m.holder);
   // These fields belong to the lock, and stay out of the history's entries.
-  if (const uint64_t term = value.holder.identity.term; term != 0) json["term"] = term;
-  if (value.holder.is_of_apply) json["apply"] = true;
-  if (value.holder.is_watching) json["watching"] = true;
-  if (value.unrecorded) json["unrecorded"] = encodeChange(*value.unrecorded);
-  return {dumpJson(json)};
+  v.maybe("term", m.holder.identity.term), v.maybe("apply", m.holder.is_of_apply);
+  v.maybe("watching", m.holder.is_watching), v.maybe("unrecorded", m.unrecorded);
 }
 
+JsonText encodeLock(const LockValue& value) { return writeRecord(value); }
+
 Result<LockValue> decodeLock(const JsonText& value) {
-  CCTL_TRY(const Json json, parseJson(value.text));
-  // kCorrupt, like any unreadable lock, so that `lock break` can remove it.
-  if (const auto known = refuseNewerFormat(json, kLockFormat, "the lock"); !known)
-    return fail(Code::kCorrupt, "{}", known.error().message);
-  try {
-    LockValue lock{decodeChange(json)};
-    lock.holder.identity.term = json.value("term", uint64_t{0});
-    lock.holder.is_of_apply = json.value("apply", false);
-    lock.holder.is_watching = json.value("watching", false);
-    if (json.contains("unrecorded")) lock.unrecorded = decodeChange(json["unrecorded"]);
-    return lock;
-  } catch (const std::exception& error) {
-    return fail(Code::kCorrupt, "the lock in the registry cannot be read: {}", jsonProblem(error));
-  }
+  if (value.isNull()) return fail(Code::kCorrupt, "the lock has no value");
+  Result<LockValue> lock = readRecord<LockValue>(value, "lock");
+  // Also for a newer format, so that `lock break` can remove it.
+  if (!lock) lock.error().code = Code::kCorrupt;
+  return lock;
 }
 
 std::string describeLock(const LockState& lock) {

@@ -1,14 +1,22 @@
 #include "ops/state/lock_queue.h"
 
 #include <algorithm>
-#include <nlohmann/json.hpp>
 
-#include "base/stored_format.h"
+#include "ops/state/change_fields.h"
 
 namespace cctl::ops {
+
+CCTL_DESCRIBE(LockQueue::Waiter) {
+  describe(v, m.command);
+  v("beat", m.beat), v("silence", m.silence);
+}
+
 namespace {
 
-constexpr int kLockQueueFormat = 1;
+struct StoredQueue {
+  std::vector<LockQueue::Waiter> waiters{};
+};
+CCTL_DESCRIBE(StoredQueue) { v("waiters", m.waiters); }
 
 }  // namespace
 
@@ -28,27 +36,15 @@ LockQueue::~LockQueue() {
 
 // A damaged queue counts as empty, because it must not keep everybody from the service.
 Result<LockQueue::Waiters> LockQueue::decode(const protocol::RegisterValue& value) {
-  const Json json = parseJson(value.value.text).value_or(Json());
-  if (!json.is_object()) return Waiters();
-  CCTL_CHECK(refuseNewerFormat(json, kLockQueueFormat, "the queue of a lock"));
-  try {
-    Waiters waiters;
-    for (const Json& one : json.at("waiters"))
-      waiters.push_back({decodeChange(one), one.at("beat"),
-                         Millis(one.at("silence").get<int64_t>()) + value.age});
-    return waiters;
-  } catch (const Json::exception&) {
-    return Waiters();
-  }
+  const Result<StoredQueue> queue = readRecord<StoredQueue>(value.value, "queue");
+  if (!queue && queue.error().code == Code::kRefused) return fail(queue.error());
+  Waiters waiters = queue.value_or(StoredQueue()).waiters;
+  for (Waiter& one : waiters) one.silence += value.age;
+  return waiters;
 }
 
 JsonText LockQueue::encode(const Waiters& waiters) {
-  if (waiters.empty()) return {};
-  Json list = Json::array();
-  for (const Waiter& one : waiters)
-    list.emplace_back(encodeChange(one.command))
-        .update({{"beat", one.beat}, {"silence", one.silence.count()}});
-  return {dumpJson({{"format", kLockQueueFormat}, {"waiters", list}})};
+  return waiters.empty() ? JsonText() : writeRecord(StoredQueue{waiters});
 }
 
 // No two clocks are compared. The register's age can be too low, so each waiter measures too.

@@ -22,6 +22,11 @@ class LockQueue {
     Millis renew_every{0};
     std::function<bool(const Identity&, Millis silence)> is_dead;
   };
+  struct Waiter {
+    ChangeRecord command;
+    uint64_t beat = 0;  // counts its renewals
+    Millis silence{0};  // since the last one
+  };
 
   LockQueue(registry::Registers& registers, const std::string& service, ChangeRecord own,
             const Clock& clock, Liveness liveness);
@@ -35,11 +40,6 @@ class LockQueue {
   [[nodiscard]] Result<void> keepPlace();
 
  private:
-  struct Waiter {
-    ChangeRecord command;
-    uint64_t beat = 0;  // counts its renewals
-    Millis silence{0};  // since the last one
-  };
   using Waiters = std::vector<Waiter>;
 
   static Result<Waiters> decode(const protocol::RegisterValue& value);

@@ -1,47 +1,37 @@
 #include "ops/state/master_record.h"
 
-#include <nlohmann/json.hpp>
-
 #include "base/base64.h"
-#include "base/stored_format.h"
+#include "ops/state/record_codec.h"
 
 namespace cctl::ops {
+
+CCTL_DESCRIBE(MasterRecord) {
+  v("keys", m.keys), v("bundle", m.bundle), v.maybe("ecdsa_keys", m.ecdsa_keys);
+}
+
 namespace {
 
 constexpr const char* kMastersKey = "masters";
-constexpr int kMastersFormat = 1;
 
 JsonText encodeMasters(const MasterRecord& record) {
-  if (record.keys.empty()) return {};
-  Json keys = Json::object();
-  for (const auto& [host, key] : record.keys) keys[host.str()] = key;
-  Json json = {{"format", kMastersFormat}, {"keys", keys}, {"bundle", record.bundle}};
-  // The stored format has only Ed25519 keys under `keys`.
-  for (const auto& [host, key] : record.ecdsa_keys) json["ecdsa_keys"][host.str()] = key;
-  return {dumpJson(json)};
+  return record.keys.empty() ? JsonText() : writeRecord(record);
+}
+
+// Releases before 0.10.0 left the ECDSA key of a master that they removed.
+void dropKeysOfRemovedMasters(MasterRecord& record) {
+  std::erase_if(record.ecdsa_keys,
+                [&](const auto& one) { return !record.keys.contains(one.first); });
 }
 
 Result<MasterRecord> decodeMasters(const JsonText& value) {
-  MasterRecord record;
-  if (value.isNull()) return record;
-  CCTL_TRY(const Json json, parseJson(value.text));
-  CCTL_CHECK(refuseNewerFormat(json, kMastersFormat, "register masters"));
-  try {
-    record.bundle = json.at("bundle").get<std::string>();
-    for (const auto& [host, key] : json.at("keys").get<std::map<std::string, std::string>>()) {
-      if (!parseHostName(host) || !isMasterKey(key))
-        return fail(Code::kCorrupt, "register masters: a host name or a key is malformed");
-      record.keys[HostName(host)] = key;
-    }
-    for (const auto& [host, key] : json.value("ecdsa_keys", std::map<std::string, std::string>())) {
-      if (!isEcdsaMasterKey(key))
-        return fail(Code::kCorrupt, "register masters: an ECDSA key is malformed");
-      // An older build that removes a master leaves its entry here.
-      if (record.keys.contains(HostName(host))) record.ecdsa_keys[HostName(host)] = key;
-    }
-  } catch (const std::exception& error) {
-    return fail(Code::kCorrupt, "register masters: {}", jsonProblem(error));
-  }
+  CCTL_TRY(MasterRecord record, readRecord<MasterRecord>(value, kMastersKey));
+  for (const auto& [host, key] : record.keys)
+    if (!parseHostName(host.str()) || !isMasterKey(key))
+      return fail(Code::kCorrupt, "register masters: a host name or a key is malformed");
+  for (const auto& [host, key] : record.ecdsa_keys)
+    if (!isEcdsaMasterKey(key))
+      return fail(Code::kCorrupt, "register masters: an ECDSA key is malformed");
+  dropKeysOfRemovedMasters(record);
   return record;
 }
 

@@ -2,35 +2,31 @@
 
 #include <algorithm>
 #include <array>
-#include <nlohmann/json.hpp>
 
-#include "base/stored_format.h"
+#include "ops/state/record_codec.h"
 
 namespace cctl::ops {
 namespace {
 
-constexpr int kObstaclesFormat = 1;
 constexpr size_t kMostObstacles = 200;
 constexpr std::array<std::string_view, 8> kObstacleNames = {
     "failed-failover", "missing-spec",      "unreadable-spec", "unstaged",
     "unanswered",      "unanswered-braked", "answering",       "unverified"};
 
-// It skips the kinds that a later release adds.
-Obstacles obstaclesFrom(const Json& list) {
-  Obstacles obstacles;
-  for (const Json& one : list) {
-    const auto* name = std::ranges::find(kObstacleNames, one.at("kind").get<std::string>());
-    if (name == kObstacleNames.end()) continue;
-    obstacles.push_back(
-        {.kind = static_cast<FailoverObstacle::Kind>(name - kObstacleNames.begin()),
-         .service = one.at("service"),
-         .index = one.at("index"),
-         .host = one.at("host"),
-         .why = one.at("why"),
-         .since = parseTime(one.at("since").get<std::string>()).value_or(WallTime{})});
-  }
-  return obstacles;
+// The kind is text, so that a reader can skip those that a later release adds.
+struct StoredObstacle {
+  std::string kind{};
+  FailoverObstacle plain{};
+};
+CCTL_DESCRIBE(StoredObstacle) {
+  v("kind", m.kind), v("service", m.plain.service), v("index", m.plain.index);
+  v("host", m.plain.host), v("why", m.plain.why), v("since", m.plain.since);
 }
+struct StoredObstacles {
+  uint64_t term = 0;
+  std::vector<StoredObstacle> obstacles{};
+};
+CCTL_DESCRIBE(StoredObstacles) { v("term", m.term), v("obstacles", m.obstacles); }
 
 }  // namespace
 
@@ -44,29 +40,23 @@ const FailoverObstacle* findFailedFailover(const Obstacles& obstacles, std::stri
 }
 
 Result<Obstacles> readObstacles(registry::Registers& registers, uint64_t term) {
-  CCTL_TRY(const protocol::RegisterValue value, registers.read(kObstaclesKey));
-  if (value.value.isNull()) return Obstacles();
-  CCTL_TRY(const Json json, parseJson(value.value.text));
-  CCTL_CHECK(refuseNewerFormat(json, kObstaclesFormat, "register obstacles"));
-  try {
-    return json.at("term") == term ? obstaclesFrom(json.at("obstacles")) : Obstacles();
-  } catch (const std::exception& error) {
-    return fail(Code::kCorrupt, "register obstacles: {}", jsonProblem(error));
-  }
+  CCTL_TRY(const auto stored, readRecord<StoredObstacles>(registers, kObstaclesKey));
+  Obstacles obstacles;
+  for (const auto& [kind, plain] : stored.obstacles)
+    if (const auto* name = std::ranges::find(kObstacleNames, kind);
+        stored.term == term && name != kObstacleNames.end())
+      obstacles.emplace_back(plain).kind =
+          static_cast<FailoverObstacle::Kind>(name - kObstacleNames.begin());
+  return obstacles;
 }
 
 Result<void> writeObstacles(registry::Registers& registers, uint64_t term, Obstacles obstacles) {
   obstacles.resize(std::min(obstacles.size(), kMostObstacles));
-  Json list = Json::array();
+  StoredObstacles stored{term};
   for (const FailoverObstacle& one : obstacles)
-    list.push_back({{"kind", kObstacleNames.at(static_cast<size_t>(one.kind))},
-                    {"service", one.service},
-                    {"index", one.index},
-                    {"host", one.host},
-                    {"why", one.why},
-                    {"since", formatTime(one.since)}});
-  const JsonText text{
-      dumpJson({{"format", kObstaclesFormat}, {"term", term}, {"obstacles", list}})};
+    stored.obstacles.push_back(
+        {std::string(kObstacleNames.at(static_cast<size_t>(one.kind))), one});
+  const JsonText text = writeRecord(stored);
   CCTL_CHECK(registry::update(registers, kObstaclesKey,
                               [&](const auto&) -> Result<JsonText> { return text; }));
   return {};

@@ -1,130 +1,39 @@
 #include "ops/state/records.h"
 
 #include <algorithm>
-#include <charconv>
-#include <nlohmann/json.hpp>
 #include <set>
 
-#include "base/stored_format.h"
 #include "ops/state/cluster_release.h"
 #include "ops/state/packed_value.h"
-#include "protocol/define.h"
+#include "ops/state/record_codec.h"
 #include "registry/register_snapshot.h"
 
 namespace cctl::ops {
 
-CCTL_DESCRIBE(TaskRun) {
-  v("version", m.version), v("deployed", m.deployed), v("host", m.host), v("started", m.started);
-  v("took", m.took), v("failure", m.failure);
+CCTL_DESCRIBE(HostMark) {
+  v("drained", m.drained), v("by", m.by), v("at", m.at), v("stopped", m.stopped);
+  v.added("draining", m.draining), v.maybe("moved", m.moved);
 }
 
 namespace {
 
-constexpr int kRecordFormat = 1;
+struct ReleaseRecord {
+  std::string digest{};
+};
+CCTL_DESCRIBE(ReleaseRecord) { v("digest", m.digest); }
+
+struct RetiredRecord {
+  std::string sending{};
+  bool left_inventory = false;
+};
+CCTL_DESCRIBE(RetiredRecord) {
+  v.maybe("sending", m.sending), v.maybe("left_inventory", m.left_inventory);
+}
 
 std::string desiredKey(const ServiceName& service) { return "desired/" + service.str(); }
 std::string hostKey(const HostName& host) { return "host/" + host.str(); }
 std::string retiredKey(const ServiceName& service) { return "retired/" + service.str(); }
 std::string endpointsKey(const ServiceName& service) { return "endpoints/" + service.str(); }
-
-int indexFrom(const std::string& text) {
-  int index = -1;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), index);
-  if (error != std::errc() || end != text.data() + text.size() || index < 0)
-    throw std::invalid_argument("instance number \"" + text + "\"");
-  return index;
-}
-
-// `key` is for messages.
-Result<Json> parseRecord(const protocol::RegisterValue& value, const std::string& key) {
-  CCTL_TRY(Json json, parseJson(value.value.text));
-  if (!json.is_object()) return fail(Code::kCorrupt, "register {}: not a JSON object", key);
-  CCTL_CHECK(refuseNewerFormat(json, kRecordFormat, "register " + key));
-  return json;
-}
-
-// Every rollout that proves a spec sets its time, also one that changes only a secret.
-TargetSeals sealsOf(const Desired& desired) {
-  return {fmt::format("{:.16} {}", desired.spec_digest,
-                      desired.good.empty() ? "" : formatTime(desired.good.front().at)),
-          desired.unfinished()};
-}
-
-std::string scaleSealOf(const Desired& desired) {
-  return fmt::format("{:.16} {}", desired.spec_digest, desired.placement.size());
-}
-
-Json encodeTaskRun(const std::optional<TaskRun>& run) {
-  return run ? Json::parse(protocol::encodeFields(*run)) : Json();
-}
-
-std::optional<TaskRun> decodeTaskRun(const Json& json) {
-  if (json.is_null()) return std::nullopt;
-  const auto run = protocol::decodeFields<TaskRun>(json);
-  return run ? std::optional(*run) : std::nullopt;
-}
-
-Desired desiredFrom(const Json& json) {
-  Desired desired;
-  desired.version = json.at("version");
-  desired.spec_digest = json.at("spec");
-  desired.last_good = json.at("last_good");
-  if (const auto good = json.find("good"); good != json.end()) {
-    for (const Json& one : *good)
-      desired.good.push_back({one.at("version"), one.at("spec"),
-                              parseTime(one.at("at").get<std::string>()).value_or(WallTime{})});
-  } else if (!desired.last_good.empty()) {  // written before there was a list
-    desired.good.push_back({desired.last_good, desired.spec_digest, WallTime{}});
-  }
-  for (const auto& [index, host] : json.at("placement").items())
-    desired.placement[indexFrom(index)] = host.get<std::string>();
-  for (const auto& [index, held] : json.at("held").items())
-    desired.held[indexFrom(index)] = {
-        held.at("by"), parseTime(held.at("at").get<std::string>()).value_or(WallTime{})};
-  if (const auto left = json.find("left_on"); left != json.end())
-    desired.left_on = left->get<std::set<std::string>>();
-  desired.replaced = json.value("replaced", std::vector<std::string>());
-  if (const auto moving = json.find("moving"); moving != json.end())
-    for (const auto& [index, host] : moving->items())
-      desired.moving[indexFrom(index)] = host.get<std::string>();
-  desired.refused_endpoints = json.value("refused_endpoints", "");
-  desired.refused_by = json.value("refused_by", std::set<int>());
-  desired.rolling_back_to = json.value("rolling_back_to", "");
-  desired.canary = json.value("canary", "");
-  if (const Json name = json.value("application", Json()); !name.is_null())
-    desired.application = name.get<std::string>();
-  desired.awaits_restore = json.value("awaits_restore", false);
-  desired.prefers_nat = json.value("prefers_nat", false);
-  desired.data_of = json.value("data_of", "");
-  desired.settings = decodeSettingsMark(json.value("settings", Json()));
-  desired.task_run = decodeTaskRun(json.value("task_run", Json()));
-  desired.rolling_to = json.at("rolling_to");
-  desired.rolling_by = json.at("rolling_by");
-  desired.targets = decodeTargets(json.value("targets", Json()), sealsOf(desired));
-  desired.changes = decodeMarks(json.value("changes", Json()), sealsOf(desired));
-  desired.scale = decodeScale(json.value("scale", Json()), scaleSealOf(desired));
-  return desired;
-}
-
-Json encodeGood(const std::vector<GoodSpec>& good) {
-  Json json = Json::array();
-  for (const GoodSpec& one : good)
-    json.push_back({{"version", one.version}, {"spec", one.spec}, {"at", formatTime(one.at)}});
-  return json;
-}
-
-Json encodeHosts(const std::map<int, std::string>& hosts) {
-  Json json = Json::object();
-  for (const auto& [index, host] : hosts) json[std::to_string(index)] = host;
-  return json;
-}
-
-Json encodeHeld(const std::map<int, Held>& held) {
-  Json json = Json::object();
-  for (const auto& [index, hold] : held)
-    json[std::to_string(index)] = {{"by", hold.by}, {"at", formatTime(hold.at)}};
-  return json;
-}
 
 Result<ServiceEndpoints> decodeEndpoints(const protocol::RegisterValue& value) {
   if (value.value.isNull()) return ServiceEndpoints{value.revision, {}};
@@ -150,17 +59,15 @@ Result<JsonText> changeEndpoints(const protocol::RegisterValue& stored,
 }
 
 Result<std::string> releaseDigestIn(const protocol::RegisterValue& value) {
-  CCTL_TRY(const Json json, parseRecord(value, "release"));
-  const Json digest = json.value("digest", Json());
-  if (!digest.is_string()) return fail(Code::kCorrupt, "register release: \"digest\" is missing");
-  return digest.get<std::string>();
+  return readRecord<ReleaseRecord>(value.value, "release").transform([](ReleaseRecord record) {
+    return std::move(record.digest);
+  });
 }
 
 // What release/S/V is to be for this content.
 Result<JsonText> agreedRelease(const protocol::RegisterValue& value, const ServiceName& service,
                                const Version& version, const std::string& digest) {
-  if (value.value.isNull())
-    return JsonText{dumpJson(Json{{"format", kRecordFormat}, {"digest", digest}})};
+  if (value.value.isNull()) return writeRecord(ReleaseRecord{digest});
   CCTL_TRY(const std::string first, releaseDigestIn(value));
   if (first == digest) return value.value;
   return fail(Code::kRefused,
@@ -192,51 +99,6 @@ void recordGood(Desired& desired, GoodSpec good) {
   if (dropped < kLatest) dropped = desired.good.size() - 1;
   if (is_target(dropped)) --dropped;
   desired.good.erase(desired.good.begin() + static_cast<ptrdiff_t>(dropped));
-}
-
-JsonText encodeDesired(const Desired& desired) {
-  return {dumpJson(Json{{"format", kRecordFormat},
-                        {"version", desired.version},
-                        {"spec", desired.spec_digest},
-                        {"last_good", desired.last_good},
-                        {"good", encodeGood(desired.good)},
-                        {"placement", encodeHosts(desired.placement)},
-                        {"moving", encodeHosts(desired.moving)},
-                        {"held", encodeHeld(desired.held)},
-                        {"left_on", desired.left_on},
-                        {"replaced", desired.replaced},
-                        {"refused_endpoints", desired.refused_endpoints},
-                        {"refused_by", desired.refused_by},
-                        {"rolling_back_to", desired.rolling_back_to},
-                        {"canary", desired.canary},
-                        {"application", desired.application ? Json(*desired.application) : Json()},
-                        {"prefers_nat", desired.prefers_nat},
-                        {"data_of", desired.data_of},
-                        {"awaits_restore", desired.awaits_restore},
-                        {"settings", encodeSettingsMark(desired.settings)},
-                        {"task_run", encodeTaskRun(desired.task_run)},
-                        {"targets", encodeTargets(desired.targets, sealsOf(desired))},
-                        {"changes", encodeMarks(desired.changes, sealsOf(desired))},
-                        {"scale", encodeScale(desired.scale, scaleSealOf(desired))},
-                        {"rolling_to", desired.rolling_to},
-                        {"rolling_by", desired.rolling_by}})};
-}
-
-Result<Desired> decodeDesired(const protocol::RegisterValue& value) {
-  if (value.value.isNull()) {
-    Desired desired;
-    desired.revision = value.revision;
-    return desired;
-  }
-  CCTL_TRY(const Json json, parseRecord(value, "desired"));
-  try {
-    Desired desired = desiredFrom(json);
-    desired.revision = value.revision;
-    return desired;
-  } catch (const std::exception& error) {
-    return fail(Code::kCorrupt, "the wanted state in the registry cannot be read: {}",
-                jsonProblem(error));
-  }
 }
 
 Result<Desired> readDesired(registry::Registers& registers, const ServiceName& service) {
@@ -366,34 +228,22 @@ Result<std::map<ServiceName, ServiceEndpoints>> readEndpointsOf(
 
 Result<void> markRetired(registry::Registers& registers, const ServiceName& service,
                          bool left_inventory, const std::string& sending) {
-  const auto next = [&](const protocol::RegisterValue& value) -> Result<JsonText> {
-    Json json{{"format", kRecordFormat}};
-    if (!value.value.isNull()) {
-      CCTL_TRY(json, parseRecord(value, retiredKey(service)));
-    }
-    json.erase("sending");
-    if (!sending.empty()) json["sending"] = sending;
-    json.erase("left_inventory");
-    if (left_inventory) json["left_inventory"] = true;
-    return JsonText{dumpJson(json)};
-  };
-  CCTL_CHECK(registry::update(registers, retiredKey(service), next));
+  CCTL_CHECK(updateRecord<RetiredRecord>(registers, retiredKey(service), [&](RetiredRecord& mark) {
+    mark = {sending, left_inventory};
+  }));
   return {};
 }
 
 Result<bool> staysRetired(registry::Registers& registers, const ServiceName& service) {
   CCTL_TRY(const protocol::RegisterValue value, registers.read(retiredKey(service)));
-  if (value.value.isNull()) return false;
-  CCTL_TRY(const Json json, parseRecord(value, retiredKey(service)));
-  return !json.contains("left_inventory");
+  CCTL_TRY(const auto mark, readRecord<RetiredRecord>(value.value, retiredKey(service)));
+  return !value.value.isNull() && !mark.left_inventory;
 }
 
 Result<bool> wasRetiredAfter(registry::Registers& registers, const ServiceName& service,
                              const std::string& sending) {
-  CCTL_TRY(const protocol::RegisterValue value, registers.read(retiredKey(service)));
-  if (value.value.isNull()) return false;
-  CCTL_TRY(const Json json, parseRecord(value, retiredKey(service)));
-  return json.value("sending", Json()) == sending;
+  CCTL_TRY(const auto mark, readRecord<RetiredRecord>(registers, retiredKey(service)));
+  return !mark.sending.empty() && mark.sending == sending;
 }
 
 Result<bool> isRetired(registry::Registers& registers, const ServiceName& service) {
@@ -435,53 +285,19 @@ std::string HostMark::unfinished(const HostName& host) const {
       host, by, formatTime(at));
 }
 
-JsonText encodeHostMark(const HostMark& mark) {
-  Json stopped = Json::array();
-  for (const InstanceId& id : mark.stopped) stopped.push_back(id.text());
-  Json json{{"format", kRecordFormat},   {"drained", mark.drained}, {"by", mark.by},
-            {"at", formatTime(mark.at)}, {"stopped", stopped},      {"draining", mark.draining}};
-  for (const InstanceId& id : mark.moved) json["moved"].push_back(id.text());
-  return {dumpJson(json)};
-}
+JsonText encodeHostMark(const HostMark& mark) { return writeRecord(mark); }
 
 Result<HostMark> decodeHostMark(const protocol::RegisterValue& value) {
-  if (value.value.isNull()) return HostMark{};
-  CCTL_TRY(const Json json, parseRecord(value, "host"));
-  try {
-    HostMark mark;
-    mark.drained = json.at("drained");
-    mark.by = json.at("by");
-    mark.at = parseTime(json.at("at").get<std::string>()).value_or(WallTime{});
-    mark.draining = json.value("draining", false);
-    for (const Json& text : json.at("stopped")) {
-      CCTL_TRY(const InstanceId id, parseInstanceId(text.get<std::string>()));
-      mark.stopped.push_back(id);
-    }
-    for (const Json& text : json.value("moved", Json::array())) {
-      CCTL_TRY(const InstanceId id, parseInstanceId(text.get<std::string>()));
-      mark.moved.push_back(id);
-    }
-    return mark;
-  } catch (const std::exception& error) {
-    return fail(Code::kCorrupt, "the mark of a host in the registry cannot be read: {}",
-                jsonProblem(error));
-  }
+  return readRecord<HostMark>(value.value, "host");
 }
 
 Result<HostMark> readHostMark(registry::Registers& registers, const HostName& host) {
-  CCTL_TRY(const protocol::RegisterValue value, registers.read(hostKey(host)));
-  return decodeHostMark(value);
+  return readRecord<HostMark>(registers, hostKey(host));
 }
 
 Result<HostMark> updateHostMark(registry::Registers& registers, const HostName& host,
                                 const std::function<void(HostMark&)>& change) {
-  const auto next = [&](const protocol::RegisterValue& value) -> Result<JsonText> {
-    CCTL_TRY(HostMark mark, decodeHostMark(value));
-    change(mark);
-    return encodeHostMark(mark);
-  };
-  CCTL_TRY(const protocol::RegisterValue value, registry::update(registers, hostKey(host), next));
-  return decodeHostMark(value);
+  return updateRecord<HostMark>(registers, hostKey(host), change);
 }
 
 Result<std::map<HostName, HostMark>> readHostMarks(registry::Registers& registers) {

@@ -16,14 +16,4 @@ Json scaleJson(const std::optional<Scale>& scale) {
   return {{"count", scale->count}, {"manifest_count", scale->base}, {"by", scale->by}};
 }
 
-Json encodeScale(const std::optional<Scale>& scale, const std::string& seal) {
-  if (!scale) return {};
-  return {{"count", scale->count}, {"base", scale->base}, {"by", scale->by}, {"seal", seal}};
-}
-
-std::optional<Scale> decodeScale(const Json& json, const std::string& seal) {
-  if (json.is_null() || json.at("seal") != seal) return std::nullopt;
-  return Scale{json.at("count"), json.at("base"), json.at("by")};
-}
-
 }  // namespace cctl::ops

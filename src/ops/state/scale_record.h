@@ -20,10 +20,4 @@ struct Scale {
 // For `status`, `plan` and the API: {count, manifest_count, by}, or null.
 Json scaleJson(const std::optional<Scale>& scale);
 
-// An older build keeps the record, but deploys the manifest's count. So the record repeats what
-// such a deploy changes as `seal`, and is void once that differs.
-Json encodeScale(const std::optional<Scale>& scale, const std::string& seal);
-// Throws what nlohmann::json throws.
-std::optional<Scale> decodeScale(const Json& json, const std::string& seal);
-
 }  // namespace cctl::ops

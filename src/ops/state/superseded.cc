@@ -5,16 +5,21 @@
 
 #include <algorithm>
 #include <array>
-#include <nlohmann/json.hpp>
 
 #include "base/base64.h"
-#include "base/stored_format.h"
 #include "ops/state/packed_value.h"
+#include "ops/state/record_codec.h"
 
 namespace cctl::ops {
+
+CCTL_DESCRIBE(ContentHistory) {
+  v("digest", m.digest), v("by", m.by), v("at", m.at), v("earlier", m.earlier);
+  v.added("commit", m.commit), v.added("pipeline", m.pipeline), v.maybe("spec", m.spec);
+}
+CCTL_DESCRIBE(ContentMemory) { v("key", m.key_id), v("entries", m.entries); }
+
 namespace {
 
-constexpr int kSupersededFormat = 1;
 constexpr size_t kMostEarlierContents = 50;
 constexpr size_t kKeyedDigestBytes = 9;
 
@@ -24,44 +29,25 @@ std::string sealedWith(const std::string& seal, const std::string& text) {
   return text.empty() ? "" : fmt::format("{} {}", seal, text);
 }
 
-std::string unsealedField(const Json& entry, const char* field, const char* seal_field) {
-  const std::string seal = entry.at(seal_field).get<std::string>() + " ";
-  const std::string text = entry.value(field, "");
-  return text.starts_with(seal) ? text.substr(seal.size()) : "";
+std::string unsealed(const std::string& seal, const std::string& text) {
+  return text.starts_with(seal + " ") ? text.substr(seal.size() + 1) : "";
 }
 
-JsonText encodeContentMemory(const ContentMemory& memory) {
-  Json entries = Json::object();
-  for (const auto& [name, one] : memory.entries) {
-    entries[name] = {{"digest", one.digest},
-                     {"by", one.by},
-                     {"at", formatTime(one.at)},
-                     {"earlier", one.earlier},
-                     {"commit", sealedWith(one.digest, one.commit)},
-                     {"pipeline", sealedWith(formatTime(one.at), one.pipeline)}};
-    if (!one.spec.empty()) entries[name]["spec"] = one.spec;
+JsonText encodeContentMemory(ContentMemory memory) {
+  for (auto& [name, one] : memory.entries) {
+    one.commit = sealedWith(one.digest, one.commit);
+    one.pipeline = sealedWith(formatTime(one.at), one.pipeline);
   }
-  return {dumpJson({{"format", kSupersededFormat}, {"key", memory.key_id}, {"entries", entries}})};
+  return writeRecord(memory);
 }
 
 Result<ContentMemory> decodeContentMemory(const protocol::RegisterValue& stored) {
-  if (stored.value.isNull()) return ContentMemory();
-  CCTL_TRY(const Json json, parseJson(stored.value.text));
-  CCTL_CHECK(refuseNewerFormat(json, kSupersededFormat, "register superseded"));
-  try {
-    ContentMemory memory{json.at("key")};
-    for (const auto& [name, one] : json.at("entries").items())
-      memory.entries[name] = {one.at("digest"),
-                              one.at("by"),
-                              parseTime(one.at("at").get<std::string>()).value_or(WallTime()),
-                              one.at("earlier").get<std::vector<std::string>>(),
-                              unsealedField(one, "commit", "digest"),
-                              unsealedField(one, "pipeline", "at"),
-                              one.value("spec", "")};
-    return memory;
-  } catch (const Json::exception& error) {
-    return fail(Code::kCorrupt, "register superseded: {}", jsonProblem(error));
+  CCTL_TRY(ContentMemory memory, readRecord<ContentMemory>(stored.value, "superseded"));
+  for (auto& [name, one] : memory.entries) {
+    one.commit = unsealed(one.digest, one.commit);
+    one.pipeline = unsealed(formatTime(one.at), one.pipeline);
   }
+  return memory;
 }
 
 }  // namespace

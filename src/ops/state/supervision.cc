@@ -1,16 +1,22 @@
 #include "ops/state/supervision.h"
 
 #include <algorithm>
-#include <nlohmann/json.hpp>
 
-#include "base/stored_format.h"
+#include "ops/state/record_codec.h"
 #include "ops/state/records.h"
 #include "registry/register_snapshot.h"
 
 namespace cctl::ops {
+
+CCTL_DESCRIBE(LeaderRecord) { v("name", m.name), v("id", m.id), v("term", m.term); }
+CCTL_DESCRIBE(DownMark) { v("since", m.since), v("by", m.by), v("reason", m.reason); }
+CCTL_DESCRIBE(FailoverSwitch) {
+  v("paused_by", m.paused_by), v("paused_at", m.paused_at), v("released", m.released);
+  v.added("paused_until", m.paused_until);
+}
+
 namespace {
 
-constexpr int kSupervisionFormat = 1;
 constexpr char kSwitchKey[] = "failover";
 constexpr std::string_view kDownPrefix = "down/";
 constexpr size_t kBrakeHosts = 3;
@@ -18,71 +24,19 @@ constexpr size_t kBrakePercent = 40;
 
 std::string downKey(const HostName& host) { return std::string(kDownPrefix) + host.str(); }
 
-// Calls read(json) for a value in a known format. A null value gives the default.
-template <typename T>
-Result<T> decodeSupervised(const protocol::RegisterValue& value, const std::string& key,
-                           T (*read)(const Json&)) {
-  if (value.value.isNull()) return T{};
-  CCTL_TRY(const Json json, parseJson(value.value.text));
-  CCTL_CHECK(refuseNewerFormat(json, kSupervisionFormat, "register " + key));
-  try {
-    return read(json);
-  } catch (const std::exception& error) {
-    return fail(Code::kCorrupt, "register {}: {}", key, jsonProblem(error));
-  }
-}
-
-WallTime timeIn(const Json& json, const char* key) {
-  return parseTime(json.at(key).get<std::string>()).value_or(WallTime{});
-}
-
-LeaderRecord leaderFrom(const Json& json) {
-  return {json.at("name"), json.at("id"), json.at("term")};
-}
-
-DownMark downMarkFrom(const Json& json) {
-  return {timeIn(json, "since"), json.at("by"), json.at("reason")};
-}
-
-FailoverSwitch switchFrom(const Json& json) {
-  FailoverSwitch state{json.at("paused_by"), timeIn(json, "paused_at")};
-  for (const Json& host : json.at("released")) state.released.emplace(host.get<std::string>());
-  if (json.contains("paused_until")) state.paused_until = timeIn(json, "paused_until");
-  return state;
-}
-
-JsonText encodeSwitch(const FailoverSwitch& state) {
-  Json released = Json::array();
-  for (const HostName& host : state.released) released.push_back(host.str());
-  return {dumpJson({{"format", kSupervisionFormat},
-                    {"paused_by", state.paused_by},
-                    {"paused_at", formatTime(state.paused_at)},
-                    {"paused_until", formatTime(state.paused_until)},
-                    {"released", released}})};
-}
-
 }  // namespace
 
-JsonText encodeLeader(const LeaderRecord& leader) {
-  return {dumpJson({{"format", kSupervisionFormat},
-                    {"name", leader.name},
-                    {"id", leader.id},
-                    {"term", leader.term}})};
-}
+JsonText encodeLeader(const LeaderRecord& leader) { return writeRecord(leader); }
 
 Result<LeaderRecord> decodeLeader(const protocol::RegisterValue& value) {
-  return decodeSupervised(value, kLeaderKey, leaderFrom);
+  return readRecord<LeaderRecord>(value.value, kLeaderKey);
 }
 
 Result<bool> markDown(registry::Registers& registers, const HostName& host, const DownMark& mark,
                       const std::function<bool()>& still_leads) {
   CCTL_TRY(const protocol::RegisterValue now, registers.read(downKey(host)));
   if (!now.value.isNull() || !still_leads()) return false;
-  const JsonText value{dumpJson({{"format", kSupervisionFormat},
-                                 {"since", formatTime(mark.since)},
-                                 {"by", mark.by},
-                                 {"reason", mark.reason}})};
-  CCTL_TRY(const auto reply, registers.write(downKey(host), now.revision, value));
+  CCTL_TRY(const auto reply, registers.write(downKey(host), now.revision, writeRecord(mark)));
   if (!reply.swapped || still_leads()) return reply.swapped;
   CCTL_CHECK(registers.write(downKey(host), reply.current.revision, JsonText{}));
   return false;
@@ -103,18 +57,12 @@ Result<std::set<HostName>> readDownHosts(registry::Registers& registers) {
 }
 
 Result<FailoverSwitch> readFailoverSwitch(registry::Registers& registers) {
-  CCTL_TRY(const protocol::RegisterValue value, registers.read(kSwitchKey));
-  return decodeSupervised(value, kSwitchKey, switchFrom);
+  return readRecord<FailoverSwitch>(registers, kSwitchKey);
 }
 
 Result<void> updateFailoverSwitch(registry::Registers& registers,
                                   const std::function<void(FailoverSwitch&)>& change) {
-  const auto next = [&](const protocol::RegisterValue& value) -> Result<JsonText> {
-    CCTL_TRY(FailoverSwitch state, decodeSupervised(value, kSwitchKey, switchFrom));
-    change(state);
-    return encodeSwitch(state);
-  };
-  CCTL_CHECK(registry::update(registers, kSwitchKey, next));
+  CCTL_CHECK(updateRecord<FailoverSwitch>(registers, kSwitchKey, change));
   return {};
 }
 
@@ -156,7 +104,7 @@ Result<Supervision> readSupervision(registry::Registers& live) {
   for (const HostName& host : hosts) {
     CCTL_TRY(const protocol::RegisterValue value, registers.read(downKey(host)));
     if (value.value.isNull()) continue;
-    CCTL_TRY(all.down[host], decodeSupervised(value, downKey(host), downMarkFrom));
+    CCTL_TRY(all.down[host], readRecord<DownMark>(value.value, downKey(host)));
   }
   if (all.down.size() >= kBrakeHosts) {
     CCTL_TRY(all.drained, readDrained(registers));

@@ -6,8 +6,6 @@
 #include <set>
 #include <string>
 
-#include "base/json.h"
-
 namespace cctl::ops {
 
 struct RolloutTarget {
@@ -37,15 +35,5 @@ struct TargetRecord {
   // what an operator wanted to get rid of, so they do not wait for one.
   std::optional<int> recovery_keeps{};
 };
-
-// An older build keeps the record without updating it. The record therefore repeats fields that
-// such a build changes, and is void once they differ.
-struct TargetSeals {
-  std::string deployed;
-  std::string open;  // empty: no rollout is open
-};
-Json encodeTargets(const TargetRecord& record, const TargetSeals& seals);
-// Throws what nlohmann::json throws.
-TargetRecord decodeTargets(const Json& json, const TargetSeals& seals);
 
 }  // namespace cctl::ops
