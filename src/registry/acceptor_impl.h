@@ -342,14 +342,16 @@ void BasicAcceptor<Rules>::install(const AcceptorRequest& request, AcceptorStep&
     return;
   }
   const Membership& membership = *request.membership;
-  if (isTakeover(request)) {
-    // One record does both, in case the log is cut after it. Older shims need the next one too.
-    step.records.push_back(
-        {AcceptorRecord::Kind::kIdentity, uuid_, membership, "", {}, {}, nullptr});
+  const auto store = [&](AcceptorRecord::Kind kind, const std::string& uuid) {
+    step.records.push_back({kind, uuid, membership, "", {}, {}, nullptr});
     apply(step.records.back(), {});
-  } else if (membership_ && membership.epoch == membership_->epoch) {
-    return;  // done before
-  }
+    step.reply.epoch = membership.epoch;
+    step.reply.membership = membership;
+    step.sync = true;
+  };
+  // One record deletes the registers and installs the members, so a cut log has both or neither.
+  if (isTakeover(request)) return store(AcceptorRecord::Kind::kIdentity, uuid_);
+  if (membership_ && membership.epoch == membership_->epoch) return;  // done before
   if (membership_ && membership.epoch < membership_->epoch) {
     step.reply.refusal = Refusal::kWrongEpoch;
     return;
@@ -359,14 +361,7 @@ void BasicAcceptor<Rules>::install(const AcceptorRequest& request, AcceptorStep&
     step.reply.refusal = Refusal::kNotMember;
     if (!isEndedBy(membership)) return;
   }
-  AcceptorRecord record;
-  record.kind = AcceptorRecord::Kind::kMember;
-  record.membership = membership;
-  apply(record, {});
-  step.reply.epoch = membership.epoch;
-  step.reply.membership = membership;
-  step.records.push_back(std::move(record));
-  step.sync = true;
+  store(AcceptorRecord::Kind::kMember, "");
 }
 
 template <typename Rules>

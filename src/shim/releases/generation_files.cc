@@ -287,10 +287,7 @@ Result<void> writeConfigFile(const GenerationSpec& spec, const std::string& dir,
 
 // Twice: without it nobody could look after what runs. A loss of power can only tear the copy.
 Result<void> writeSpec(const std::string& dir, const GenerationSpec& spec) {
-  Json json = protocol::encode(spec);
-  if (spec.container) json["format"] = 2;         // an older shim would run its program on the host
-  if (!spec.data_of.empty()) json["format"] = 3;  // an older shim would give it an empty directory
-  const std::string text = dumpJsonPretty(json) + "\n";
+  const std::string text = dumpJsonPretty(protocol::encode(spec)) + "\n";
   CCTL_CHECK(replaceFile(paths::join(dir, kSpecCopy), text, 0600, Sync::kNo));
   return replaceFile(paths::join(dir, "spec.json"), text, 0600);
 }

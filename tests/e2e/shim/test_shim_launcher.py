@@ -150,7 +150,6 @@ class InContainers(LauncherTest):
                     if purpose in INSIDE + KEPT:  # the number of an earlier namespace may be reused
                         self.assertEqual(facts[key] == reports["program"][key], purpose in INSIDE)
                 self.assertEqual((facts["env"]["COLOR"], facts["env"]["CLUSTERCTL_PID"]), ("blue", "1"))
-        self.assertEqual(json.loads(read(self.path("current", "spec.json")))["format"], 2)
 
     def test_as_root(self):
         self.check(0, 0xa00405fb)
