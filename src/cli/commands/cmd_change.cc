@@ -70,8 +70,7 @@ Result<Json> desiredVersionsJson(ops::Operation& operation, const Placement& sel
 }
 
 int lifecycleExitCode(const ops::LifecycleOutcome& outcome) {
-  if (outcome.error)
-    return outcome.error->code == Code::kCancelled ? kExitInterrupted : kExitPartial;
+  if (outcome.error) return exitCodeOf(*outcome.error, Leaves::kChanges);
   return failuresExitCode(outcome.failures, outcome.skipped);
 }
 

@@ -323,8 +323,7 @@ Run defineDrain(CLI::App& app) {
 // ---- undrain -----------------------------------------------------------------------------------
 
 int undrainExitCode(const ops::UndrainOutcome& outcome) {
-  if (outcome.error)
-    return outcome.error->code == Code::kCancelled ? kExitInterrupted : kExitPartial;
+  if (outcome.error) return exitCodeOf(*outcome.error, Leaves::kChanges);
   const int code = failuresExitCode(outcome.failures, {});
   if (code != kExitOk) return code;
   const int moved = movesExitCode(outcome.back);

@@ -371,9 +371,8 @@ LeftOut leftOut(const ops::ApplyOutcome& outcome, const ops::Proposal& plan) {
 // What one service's end means when it was the first; after others were changed it is "partly".
 int applyExitCode(const ops::ApplyOutcome& outcome, const ops::Proposal& plan) {
   if (!outcome.error) return leftOut(outcome, plan).exitCode();
-  if (outcome.error->code == Code::kCancelled) return kExitInterrupted;
-  const bool first = !outcome.any_applied;
-  return first && outcome.error->code == Code::kRolledBack ? kExitRolledBack : kExitPartial;
+  return exitCodeOf(*outcome.error,
+                    outcome.any_applied ? Leaves::kChanges : Leaves::kChangesUnlessRolledBack);
 }
 
 // What `apply` has found besides the services.

@@ -127,10 +127,8 @@ std::string scaleText(const ops::ScaleRequest& request, const ops::ScaleOutcome&
 }
 
 int scaleExitCode(const ops::ScaleOutcome& outcome) {
-  if (!outcome.error && outcome.isShort()) return kExitFailed;
-  if (!outcome.error) return failuresExitCode(outcome.failures, outcome.skipped);
-  const Code code = outcome.error->code;
-  return code == Code::kRolledBack || code == Code::kCancelled ? exitCodeOf(code) : kExitPartial;
+  if (outcome.error) return exitCodeOf(*outcome.error, Leaves::kChangesUnlessRolledBack);
+  return outcome.isShort() ? kExitFailed : failuresExitCode(outcome.failures, outcome.skipped);
 }
 
 Result<int> runScale(Context& context, const ScaleOptions& options) {

@@ -186,10 +186,7 @@ std::string restoreQuestion(const ops::RestoreChoice& choice) {
 
 // A host that the operator has just given up is no reason to report a failure.
 int restoreExitCode(ops::RestoreOutcome outcome) {
-  if (outcome.error)
-    return outcome.error->code == Code::kCancelled || outcome.error->code == Code::kRolledBack
-               ? exitCodeOf(outcome.error->code)
-               : kExitPartial;
+  if (outcome.error) return exitCodeOf(*outcome.error, Leaves::kChangesUnlessRolledBack);
   if (outcome.choice.abandons_host) outcome.propagation.missed.erase(outcome.choice.move.from);
   return withPropagation(outcome.propagation, kExitOk);
 }

@@ -152,11 +152,7 @@ std::string deployPlanText(const ServiceName& service, const ops::DeployOutcome&
 }
 
 int deployExitCode(const ops::DeployOutcome& outcome) {
-  if (outcome.error)
-    return exitCodeOf(outcome.error->code == Code::kRolledBack ||
-                              outcome.error->code == Code::kCancelled
-                          ? outcome.error->code
-                          : Code::kPartial);
+  if (outcome.error) return exitCodeOf(*outcome.error, Leaves::kChangesUnlessRolledBack);
   if (const auto later = outcome.laterFailures(); !later.empty())
     return failuresExitCode(later, {});
   return failuresExitCode(outcome.failures, outcome.skipped);

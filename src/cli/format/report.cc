@@ -64,13 +64,6 @@ Json failureJson(const ops::InstanceFailure& failure) {
           {"exit", failure.exit ? protocol::encode(*failure.exit) : Json()}};
 }
 
-int failuresExitCode(const std::vector<ops::InstanceFailure>& failures,
-                     const std::vector<HostName>& skipped) {
-  for (const ops::InstanceFailure& failure : failures)
-    if (!failure.unreachable || failure.exceeds_budget) return kExitFailed;
-  return failures.empty() && skipped.empty() ? kExitOk : kExitUnreachable;
-}
-
 void LeftOut::add(const ops::DeployOutcome& outcome) {
   failures.insert(failures.end(), outcome.failures.begin(), outcome.failures.end());
   hosts.insert(hosts.end(), outcome.skipped.begin(), outcome.skipped.end());
@@ -141,18 +134,6 @@ void warnMissed(Context& context, const ops::HostErrors& missed) {
                              "stopped instances until the next command reaches the host");
   for (const auto& [host, error] : unreached)
     if (context.globals().verbose > 0) context.progress().step("", error.message);
-}
-
-int errorsExitCode(const ops::HostErrors& errors) {
-  if (errors.empty()) return kExitOk;
-  const Code code = ops::codeOf(errors);
-  return code == Code::kCancelled || code == Code::kUnreachable ? exitCodeOf(code) : kExitFailed;
-}
-
-int withPropagation(const ops::Propagation& propagation, int code) {
-  if (code != kExitOk) return code;
-  if (propagation.hasFailed()) return kExitFailed;
-  return propagation.unpushed.empty() ? kExitOk : kExitPartial;
 }
 
 Json withPropagation(const ops::Propagation& propagation, Json json) {

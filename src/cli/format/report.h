@@ -7,6 +7,7 @@
 #include "base/json.h"
 #include "base/text.h"
 #include "cli/context.h"
+#include "cli/exit_codes.h"
 #include "model/core/names.h"
 #include "ops/commands/roll_out.h"
 #include "ops/core/operation.h"
@@ -33,9 +34,6 @@ std::string evidenceDirectory();
 // Where it was kept, a line each.
 std::string evidenceText(const ops::DeployOutcome& outcome);
 Json failureJson(const ops::InstanceFailure& failure);
-// 2 when an instance failed, 4 when all that is wrong is that hosts cannot be reached, else 0.
-int failuresExitCode(const std::vector<ops::InstanceFailure>& failures,
-                     const std::vector<HostName>& skipped);
 
 // What was left out of several services, for failuresExitCode().
 struct LeftOut {
@@ -57,13 +55,8 @@ std::string foldHosts(const ops::HostErrors& errors);
 // Hosts that were not told the names, or could not write them into their files: warnings on
 // standard error, nothing when all is well.
 void warnMissed(Context& context, const ops::HostErrors& missed);
-// Of hosts that failed: 130 after Ctrl-C, 2 when one failed, 4 when all of them are unreachable,
-// else 0.
-int errorsExitCode(const ops::HostErrors& errors);
 
-// `code`, unless the command's own work succeeded and its new endpoints did not get through.
-int withPropagation(const ops::Propagation& propagation, int code);
-// The same for the "error" of JSON output, if that is null.
+// Puts a failure of `propagation` into the "error" of JSON output, if that is null.
 Json withPropagation(const ops::Propagation& propagation, Json json);
 
 Json idsJson(const std::vector<InstanceId>& ids);
