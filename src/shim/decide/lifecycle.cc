@@ -195,6 +195,7 @@ class LifecycleStep {
     attempt_.probe_answer = healthy.answer;
     attempt_.warning = healthy.warning;
     record_.was_ready = process_->ready = true;
+    if (!attempt_.is_extended) process_->start_took = uptime();
     watchProcess(uptime());
     journal(EventKind::kReady,
             fmt::format("ready after {}{}{}", humanDuration(uptime()),
@@ -270,6 +271,7 @@ class LifecycleStep {
   }
 
   void handle(const on::ExtendTimeout& extend) {
+    attempt_.is_extended = true;
     if (is(Phase::kStopping) && attempt_.saving)
       attempt_.saving->extend(in_.now + extend.by);
     else if (is(Phase::kStarting, Phase::kStopping) && state_.deadline)
