@@ -37,13 +37,15 @@ struct Endpoint {
   std::map<std::string, std::uint16_t> ports;
   std::string version;
   EndpointState state = EndpointState::kOther;
+  std::string spread{};  // its host's value of the service's `spread` label, such as its zone
 
   bool isReady() const { return state == EndpointState::kReady; }
   // The port of that name; the only one when `name` is empty. 0: there is none.
   std::uint16_t port(const std::string& name = {}) const;
   friend bool operator==(const Endpoint& a, const Endpoint& b) {
     return a.instance == b.instance && a.host == b.host && a.address == b.address &&
-           a.ports == b.ports && a.version == b.version && a.state == b.state;
+           a.ports == b.ports && a.version == b.version && a.state == b.state &&
+           a.spread == b.spread;
   }
 };
 

@@ -65,10 +65,18 @@ struct Registered {
   std::vector<Registered> children;
 };
 
-bool stopsInstances(const CLI::App& parent, const Command& command) {
-  const CommandRow* row = findCommandRow(
-      parent.get_parent() == nullptr ? command.name : parent.get_name() + " " + command.name);
-  return row != nullptr && row->stops_instances;
+const CommandRow* rowOfCommand(const CLI::App& parent, const Command& command) {
+  return findCommandRow(parent.get_parent() == nullptr ? command.name
+                                                       : parent.get_name() + " " + command.name);
+}
+
+Run withOvercommit(CLI::App& app, Run run) {
+  const auto allows = std::make_shared<bool>(false);
+  app.add_flag("--overcommit", *allows);
+  return [allows, run = std::move(run)](Context& context) {
+    context.allowOvercommit(*allows);
+    return run(context);
+  };
 }
 
 Run withAllowDegraded(CLI::App& app, Run run) {
@@ -88,7 +96,10 @@ std::vector<Registered> registerAll(CLI::App& parent, const std::vector<Command>
     app->allow_extras();
     Registered registered{&command, app, {}, {}};
     if (command.define) registered.run = command.define(*app);
-    if (stopsInstances(parent, command))
+    const CommandRow* row = rowOfCommand(parent, command);
+    if (row != nullptr && row->reserves)
+      registered.run = withOvercommit(*app, std::move(registered.run));
+    if (row != nullptr && row->stops_instances)
       registered.run = withAllowDegraded(*app, std::move(registered.run));
     if (command.only_looks)
       registered.run = [run = std::move(registered.run)](Context& context) {
@@ -363,11 +374,28 @@ std::vector<std::string> protectBrackets(CLI::App& app, std::vector<std::string>
 }
 
 Result<ParsedLine> parseLine(const std::vector<Command>& table,
+                             const std::vector<std::string>& arguments, std::string& output);
+
+// CLI11 would take the words after "--" in `start JOB --now -- WORDS` for further targets, so they
+// become --arguments. Without a target before it, "--" only ends the options.
+std::vector<std::string> withRunArguments(const std::vector<Command>& table,
+                                          const std::vector<std::string>& arguments) {
+  const auto separator = std::ranges::find(arguments, "--");
+  std::vector<std::string> line(arguments.begin(), separator);
+  if (separator == arguments.end() || !std::ranges::contains(line, "--now")) return arguments;
+  std::string output;
+  const Result<ParsedLine> before = parseLine(table, line, output);
+  if (!before || before->operands.empty() || before->words.front() != "start") return arguments;
+  line.push_back("--arguments=" + dumpJson(std::vector(separator + 1, arguments.end())));
+  return line;
+}
+
+Result<ParsedLine> parseLine(const std::vector<Command>& table,
                              const std::vector<std::string>& arguments, std::string& output) {
   CLI::App app(kAbout, "clusterctl");
   ParsedLine parsed;
   const std::vector<Registered> all = buildApp(app, table, parsed.globals, output);
-  std::vector<std::string> reversed = protectBrackets(app, arguments);
+  std::vector<std::string> reversed = protectBrackets(app, withRunArguments(table, arguments));
   std::ranges::reverse(reversed);
   std::string missing;  // a required argument
   try {

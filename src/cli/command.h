@@ -52,6 +52,7 @@ std::vector<Command> releaseCommands();    // release …, verify
 std::vector<Command> signOffCommands();    // children of release: sign, verify
 std::vector<Command> planCommands();       // plan, apply
 std::vector<Command> moveCommands();       // migrate, drain, undrain
+std::vector<Command> rebalanceCommands();  // rebalance
 std::vector<Command> deployCommands();     // deploy, rollback
 std::vector<Command> changeCommands();     // start, stop, restart, reload, signal
 std::vector<Command> scaleCommands();      // scale

@@ -281,6 +281,11 @@ void Context::allowDegraded(bool allows) {
   if (operation_) operation_->allows_degraded = allows;
 }
 
+void Context::allowOvercommit(bool allows) {
+  allows_overcommit_ = allows;
+  if (operation_) operation_->allows_overcommit = allows;
+}
+
 Result<ops::Operation*> Context::operation() {
   if (operation_) return operation_.get();
   CCTL_TRY(ops::HostPool * pool, hosts());
@@ -294,6 +299,7 @@ Result<ops::Operation*> Context::operation() {
       *pool, *fenced_registers_, progress_, &cancel_,
       backend_ != nullptr ? backend_->identity() : ops::currentIdentity(), typed_, on_step_});
   operation_->allows_degraded = allows_degraded_;
+  operation_->allows_overcommit = allows_overcommit_;
   operation_->secrets.runs_sources = !inMaster();
   if (inMaster()) operation_->on_locked = [this] { return backend_->onLocked(*operation_); };
   if (backend_ == nullptr)

@@ -77,6 +77,7 @@ class Context {
   // warns, and uses the deployed ones in their place.
   void useDeployedManifests() { uses_deployed_ = true; }
   void allowDegraded(bool allows);
+  void allowOvercommit(bool allows);
   // If none was named and the default one is missing, inventory() has only the default release
   // store.
   void doWithoutInventory();
@@ -152,6 +153,7 @@ class Context {
 
   const Globals globals_;
   bool allows_degraded_ = false;
+  bool allows_overcommit_ = false;
   const std::string typed_;
   const ops::ShimImage shim_;
   CancelToken& cancel_;

@@ -35,6 +35,7 @@ bool decodeEndpoint(JsonCursor& in, Endpoint* endpoint) {
                               : key == "host"    ? &endpoint->host
                               : key == "address" ? &endpoint->address
                               : key == "version" ? &endpoint->version
+                              : key == "spread"  ? &endpoint->spread
                               : key == "state"   ? &state
                                                  : nullptr;
     const bool read = text != nullptr  ? in.readString(text)

@@ -6,9 +6,13 @@ namespace cctl::protocol {
 
 CCTL_DESCRIBE(TcpAddress) { v("ip", m.ip), v("port", m.port), v.maybe("source", m.source); }
 CCTL_DESCRIBE(SuspectMessage) { v("address", m.address); }
+CCTL_DESCRIBE(ZoneShare) {
+  v("addresses", m.addresses), v("weight", m.weight), v.maybe("own", m.is_own);
+}
 CCTL_DESCRIBE(RouteMessage) {
   v("link", m.link), v("ready", m.ready), v.maybe("stopped", m.stopped);
   v.maybe("resets_others", m.resets_others), v.maybe("silent", m.silent);
+  v.maybe("zones", m.zones);
 }
 CCTL_DESCRIBE(UnrouteMessage) { v("local_port", m.local_port); }
 CCTL_DESCRIBE(EntranceMessage) { v("local_port", m.local_port); }
@@ -22,6 +26,7 @@ CCTL_DESCRIBE(UseMessage) {
 }
 CCTL_DESCRIBE(LinkCounts) {
   v("local_port", m.local_port), v("open", m.open), v("waiting", m.waiting), v("failed", m.failed);
+  v.maybe("connected", m.connected), v.maybe("crossed", m.crossed);
 }
 CCTL_DESCRIBE(ForwardedConnection) {
   v("client", m.client), v("listener", m.listener), v("local", m.local), v("peer", m.peer);

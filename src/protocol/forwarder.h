@@ -21,6 +21,14 @@ struct TcpAddress {
   auto operator<=>(const TcpAddress&) const = default;
 };
 
+// The endpoints of one zone, and their part of a link's new connections.
+struct ZoneShare {
+  std::vector<TcpAddress> addresses{};
+  int weight = 0;       // relative to the other zones
+  bool is_own = false;  // the link's host is in this zone
+  bool operator==(const ZoneShare&) const = default;
+};
+
 // ---- in both directions ----
 
 // Adds or updates a link. Its listening socket is attached if the receiver may lack it.
@@ -30,6 +38,7 @@ struct RouteMessage {
   bool stopped = false;              // no endpoint is to be expected, so no connection waits
   bool resets_others = false;        // the open connections to any other address
   std::vector<TcpAddress> silent{};  // those of `ready` whose host is down
+  std::vector<ZoneShare> zones{};    // they divide `ready`; empty: the link prefers no zone
   bool operator==(const RouteMessage&) const = default;
 };
 
@@ -77,6 +86,8 @@ struct LinkCounts {
   int open = 0;
   int waiting = 0;
   uint64_t failed = 0;
+  uint64_t connected = 0;  // see LinkStatus
+  uint64_t crossed = 0;
 };
 // Each end is "ADDRESS:PORT".
 struct ForwardedConnection {

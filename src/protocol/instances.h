@@ -87,11 +87,24 @@ struct ExitReport {
   bool operator==(const ExitReport&) const = default;
 };
 
+// A finished run of a job.
+struct JobRun {
+  WallTime started{};
+  Millis took{0};
+  bool succeeded = false;
+  std::string result{};      // for people: "exit status 0", "timed out after 10m"
+  bool was_stopped = false;  // by a command, before it had finished
+  bool operator==(const JobRun&) const = default;
+};
+
 struct StartRequest {
   InstanceRef instance;
   int generation = 0;  // 0: the current one
   Caller caller;
   bool in_handover = false;  // see StopRequest; otherwise a start with a token ends the handover
+  // Of a job that moves here: what its former host has in JobStatus.
+  std::optional<JobRun> last_run{};
+  std::optional<WallTime> missed_run{};
 };
 // Replied to when the instance is ready, has failed, or its start time-out is over.
 struct StartReply {
@@ -150,20 +163,13 @@ struct FenceRequest {
   Caller caller;
 };  // → Empty
 
-// A finished run of a job.
-struct JobRun {
-  WallTime started{};
-  Millis took{0};
-  bool succeeded = false;
-  std::string result{};  // for people: "exit status 0", "timed out after 10m"
-  bool operator==(const JobRun&) const = default;
-};
 // A scheduled job is kReady between runs too. InstanceStatus::pid is set only during a run.
 struct JobStatus {
   std::optional<WallTime> next_run{};  // nullopt: the job is stopped
   std::optional<WallTime> running_since{};
   std::optional<JobRun> last_run{};      // of any generation of the instance
   std::optional<WallTime> missed_run{};  // the first that was skipped since the last success
+  int failed_attempts = 0;               // of the run in progress
   bool operator==(const JobStatus&) const = default;
 };
 

@@ -25,6 +25,8 @@ struct Link {
   // Not 0 if the manifest has chosen `local_port`. An edited link keeps that port, and the shim
   // gives it a higher number. Of the generations that have the port, the highest number wins.
   int port_claim = 0;
+  // Its host's value of the `prefer` label; empty: it prefers none. Only the shim sets it.
+  std::string zone{};
 
   bool hasChosenPort() const { return port_claim != 0; }
   int programPort() const { return inside_port != 0 ? inside_port : local_port; }
@@ -40,8 +42,11 @@ struct LinkStatus {
   int endpoints = 0;  // ready ones
   int open = 0;
   int waiting = 0;        // accepted, but not yet connected to an endpoint
-  uint64_t failed = 0;    // reset without reaching an endpoint, since the forwarder started
+  uint64_t failed = 0;    // without an endpoint or without its answer, since the forwarder started
   std::string problem{};  // why it does not forward
+  // Only with `prefer`: the connections that have reached an endpoint, and those to another zone.
+  uint64_t connected = 0;
+  uint64_t crossed = 0;
   bool operator==(const LinkStatus&) const = default;
 };
 

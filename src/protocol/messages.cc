@@ -189,6 +189,7 @@ CCTL_FIELDS(Link) {
   v.maybe("inside_port", m.inside_port), v.maybe("port_claim", m.port_claim);
   v.maybe("to_loopback", m.to_loopback), v.maybe("waits_once", m.waits_once);
   v.maybe("fails_if_stopped", m.fails_if_stopped), v.maybe("follows_primary", m.follows_primary);
+  v.maybe("zone", m.zone);
 }
 CCTL_FIELDS(GenerationSpec) {
   v("service", m.service), v("index", m.index), v("generation", m.generation);
@@ -212,6 +213,7 @@ CCTL_FIELDS(GenerationSpec) {
   v.maybe("reload_signal", m.reload_signal), v.maybe("links", m.links);
   v.maybe("container", m.container), v.maybe("application", m.application);
   v.maybe("backup", m.backup), v.maybe("unset", m.unset), v.maybe("primary_probe", m.primary_probe);
+  v.maybe("link_zones", m.link_zones), v.maybe("job_retries", m.job_retries);
   v.maybe("overlaps", m.overlaps), v.maybe("data_of", m.data_of);
   v.maybe("may_start_late", m.may_start_late), v.maybe("saving_grace", m.saving_grace);
   v.maybe("links_waiting_once", m.links_waiting_once), v.maybe("read_at_start", m.read_at_start);
@@ -241,9 +243,14 @@ CCTL_FIELDS(ExitReport) {
   v.maybe("max_rss", m.max_rss), v.maybe("last_lines", m.last_lines);
   v.maybe("out_of_memory", m.out_of_memory), v.maybe("stop_cause", m.stop_cause);
 }
+CCTL_FIELDS(JobRun) {
+  v("started", m.started), v("took", m.took), v("succeeded", m.succeeded), v("result", m.result);
+  v.maybe("stopped", m.was_stopped);
+}
 CCTL_FIELDS(StartRequest) {
   v("instance", m.instance), v.maybe("generation", m.generation), v("caller", m.caller);
   v.maybe("in_handover", m.in_handover);
+  v.maybe("last_run", m.last_run), v.maybe("missed_run", m.missed_run);
 }
 CCTL_FIELDS(StartReply) {
   v("state", m.state), v("generation", m.generation), v("pid", m.pid), v("took", m.took);
@@ -282,12 +289,10 @@ CCTL_FIELDS(ForgetRequest) {
   v("instance", m.instance), v("caller", m.caller), v.maybe("data_moved", m.data_moved);
 }
 CCTL_FIELDS(FenceRequest) { v("service", m.service), v("caller", m.caller); }
-CCTL_FIELDS(JobRun) {
-  v("started", m.started), v("took", m.took), v("succeeded", m.succeeded), v("result", m.result);
-}
 CCTL_FIELDS(JobStatus) {
   v.maybe("next_run", m.next_run), v.maybe("running_since", m.running_since);
   v.maybe("last_run", m.last_run), v.maybe("missed_run", m.missed_run);
+  v.maybe("failed_attempts", m.failed_attempts);
 }
 CCTL_FIELDS(CrashSeries) { v("count", m.count), v("since", m.since); }
 CCTL_FIELDS(BlockedEndpoint) {
@@ -330,7 +335,7 @@ CCTL_FIELDS(InstanceStatus) {
 CCTL_FIELDS(LinkStatus) {
   v("service", m.service), v("name", m.name), v("target", m.target), v("local_port", m.local_port);
   v("endpoints", m.endpoints), v("open", m.open), v("waiting", m.waiting), v("failed", m.failed);
-  v.maybe("problem", m.problem);
+  v.maybe("problem", m.problem), v.maybe("connected", m.connected), v.maybe("crossed", m.crossed);
 }
 CCTL_FIELDS(StatusRequest) { v.maybe("service", m.service); }
 CCTL_FIELDS(HostStatus) {

@@ -21,7 +21,9 @@ CCTL_DESCRIBE(RunRequest) {
 }
 CCTL_DESCRIBE(RunInputRequest) { v("service", m.service), v("id", m.id); }
 CCTL_DESCRIBE(RunResizeRequest) { v("service", m.service), v("id", m.id), v("size", m.size); }
-CCTL_DESCRIBE(JobRunRequest) { v("instance", m.instance), v("caller", m.caller); }
+CCTL_DESCRIBE(JobRunRequest) {
+  v("instance", m.instance), v("caller", m.caller), v.maybe("arguments", m.arguments);
+}
 CCTL_DESCRIBE(JobRunReply) { v("started", m.started); }
 CCTL_DESCRIBE(RunAwaitRequest) { v("service", m.service), v("id", m.id); }
 CCTL_DESCRIBE(RunResult) {

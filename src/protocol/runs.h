@@ -72,6 +72,7 @@ struct RunResizeRequest {
 struct JobRunRequest {
   InstanceRef instance;
   Caller caller;
+  std::vector<std::string> arguments{};  // are appended to the job's own, for this run
 };
 struct JobRunReply {
   WallTime started{};

@@ -24,19 +24,22 @@ public final class Endpoint {
     private final Map<String, Integer> ports;
     private final String version;
     private final State state;
+    private final String spread;
 
-    Endpoint(String instance, String host, String address, Map<String, Integer> ports, String version, State state) {
+    Endpoint(String instance, String host, String address, Map<String, Integer> ports, String version, State state,
+             String spread) {
         this.instance = instance;
         this.host = host;
         this.address = address;
         this.ports = Map.copyOf(ports);
         this.version = version;
         this.state = state;
+        this.spread = spread;
     }
 
     /** A ready endpoint for a fixed list, as on a laptop or in a test. Its instance, host and version are empty. */
     public static Endpoint of(String address, Map<String, Integer> ports) {
-        return new Endpoint("", "", Objects.requireNonNull(address), ports, "", State.READY);
+        return new Endpoint("", "", Objects.requireNonNull(address), ports, "", State.READY, "");
     }
 
     /** The instance's name, such as {@code orders/0}. */
@@ -69,6 +72,11 @@ public final class Endpoint {
         return state;
     }
 
+    /** Its host's value of the service's {@code spread} label, such as its zone. Empty without that key. */
+    public String spread() {
+        return spread;
+    }
+
     @Override
     public boolean equals(Object other) {
         return other instanceof Endpoint endpoint && values().equals(endpoint.values());
@@ -85,6 +93,6 @@ public final class Endpoint {
     }
 
     private List<Object> values() {
-        return List.of(instance, host, address, ports, version, state);
+        return List.of(instance, host, address, ports, version, state, spread);
     }
 }

@@ -30,7 +30,8 @@ final class Replies {
                 throw new IOException("an endpoint of the reply is not a JSON object");
             }
             endpoints.add(new Endpoint(text(endpoint, "instance"), text(endpoint, "host"), text(endpoint, "address"),
-                                       ports(endpoint), text(endpoint, "version"), state(endpoint)));
+                                       ports(endpoint), text(endpoint, "version"), state(endpoint),
+                                       endpoint.get("spread") instanceof String spread ? spread : ""));
         }
         return new Service(required(reply, "service", String.class), !Boolean.FALSE.equals(reply.get("known")),
                            required(reply, "revision", Long.class), endpoints);

@@ -2,7 +2,9 @@
 #include <CLI/CLI.hpp>
 #include <algorithm>
 #include <nlohmann/json.hpp>
+#include <ranges>
 
+#include "cli/backend.h"
 #include "cli/command.h"
 #include "cli/commands/after_failure.h"
 #include "cli/commands/batch_option.h"
@@ -16,6 +18,7 @@
 #include "ops/commands/job_run.h"
 #include "ops/commands/lifecycle.h"
 #include "ops/queries/unapplied_edits.h"
+#include "serve/api/authenticator.h"
 
 namespace cctl::cli {
 namespace {
@@ -30,6 +33,7 @@ struct LifecycleOptions {
   bool without_quorum = false;
   bool without_data = false;
   bool now = false;
+  std::string arguments;  // a JSON list
 };
 
 Json lifecycleJson(const ops::LifecycleRequest& request, const ops::LifecycleOutcome& outcome,
@@ -158,23 +162,62 @@ std::string selectionText(const ops::LifecycleRequest& request) {
                       : fmt::format("{} on {}", text, *request.host);
 }
 
+// Arguments can make the program do anything, as an edit of `run` can.
+Result<std::vector<std::string>> argumentsOfRun(Context& context, const LifecycleOptions& options) {
+  if (options.arguments.empty()) return {};
+  const Json list = parseJson(options.arguments).value_or(Json());
+  const auto is_word = [](const Json& one) {
+    return one.is_string() && !one.get_ref<const std::string&>().contains('\0');
+  };
+  if (!list.is_array() || !std::ranges::all_of(list, is_word))
+    return fail(Code::kUsage, "--arguments: expected a JSON list of strings");
+  const serve::Principal* token = context.inMaster() ? context.backend()->reader() : nullptr;
+  if (token != nullptr && !token->limits.settings)
+    return fail(Code::kRefused,
+                "nothing was changed: the token {} may not edit `run`, so it may not pass "
+                "arguments; use SSH, or a deploy token from 'clusterctl token add --settings'",
+                token->name);
+  return list.get<std::vector<std::string>>();
+}
+
+// Runs one job after another, and each one's shards together.
+Result<std::vector<ops::JobRunOutcome>> runEachJob(Context& context, ops::Operation& operation,
+                                                   const Placement& shards,
+                                                   const std::vector<std::string>& arguments) {
+  const auto is_same_job = [](const Placed& a, const Placed& b) {
+    return a.instance.service == b.instance.service;
+  };
+  std::vector<ops::JobRunOutcome> all;
+  for (const auto job : std::views::chunk_by(shards, is_same_job)) {
+    ops::JobRunsRequest request{{job.begin(), job.end()}, arguments};
+    if (!context.json())
+      request.on_line = [&](const Placed& shard, const std::string& line) {
+        const std::string name = request.shards.size() > 1 ? shard.instance.text() + ": " : "";
+        context.print(name + printable(line) + "\n");
+      };
+    CCTL_TRY(const auto outcomes, ops::runJobNow(operation, request));
+    for (const auto& [shard, run, output] : outcomes)
+      if (!context.json())
+        context.print(fmt::format("{} on {}: the run {}: {}\n", shard.instance, shard.host,
+                                  run.succeeded ? "succeeded" : "failed", printable(run.result)));
+    all.append_range(outcomes);
+  }
+  return all;
+}
+
 // Runs each job once, and reports that in place of its start.
-Result<int> runJobs(Context& context, ops::Operation& operation, const Placement& jobs, Json json) {
+Result<int> runJobs(Context& context, ops::Operation& operation, const Placement& shards,
+                    const std::vector<std::string>& arguments, Json json) {
+  CCTL_TRY(const auto outcomes, runEachJob(context, operation, shards, arguments));
   int exit_code = kExitOk;
-  for (const Placed& job : jobs) {
-    CCTL_TRY(const ops::JobRunOutcome done, ops::runJobNow(operation, job));
+  for (const ops::JobRunOutcome& done : outcomes) {
     if (!done.run.succeeded) exit_code = kExitFailed;
-    json["runs"].push_back({{"instance", job.instance.text()},
-                            {"host", job.host.str()},
+    json["runs"].push_back({{"instance", done.where.instance.text()},
+                            {"host", done.where.host.str()},
                             {"succeeded", done.run.succeeded},
                             {"result", done.run.result},
                             {"milliseconds", done.run.took.count()},
                             {"output", done.output}});
-    if (context.json()) continue;
-    for (const std::string& line : done.output) context.print(printable(line) + "\n");
-    context.print(fmt::format("{} on {}: the run {}: {}\n", job.instance, job.host,
-                              done.run.succeeded ? "succeeded" : "failed",
-                              printable(done.run.result)));
   }
   json["exit"] = exit_code;
   if (context.json()) context.printJson(json);
@@ -185,6 +228,7 @@ Result<int> runLifecycle(Context& context, ops::Action action, const LifecycleOp
   if (action != ops::Action::kReload && action != ops::Action::kSignal)
     context.useDeployedManifests();
   CCTL_TRY(const ops::LifecycleRequest request, lifecycleRequest(context, action, options));
+  CCTL_TRY(const std::vector<std::string> arguments, argumentsOfRun(context, options));
   CCTL_TRY(const Inventory* inventory, context.inventory());
   if (action == ops::Action::kStop && inventory->serve.route &&
       std::ranges::count(request.targets, ServiceName(kIngressService), &Target::service) > 0)
@@ -206,7 +250,7 @@ Result<int> runLifecycle(Context& context, ops::Action action, const LifecycleOp
       !context.inMaster())
     ops::warnOfUnappliedEdits(*operation, outcome.selected, outcome.skipped);
   if (options.now && !request.dry_run && lifecycleExitCode(outcome) == kExitOk)
-    return runJobs(context, *operation, outcome.selected,
+    return runJobs(context, *operation, outcome.selected, arguments,
                    lifecycleJson(request, outcome, exit_code));
   if (context.json()) {
     Json json = lifecycleJson(request, outcome, exit_code);
@@ -259,7 +303,10 @@ std::function<Run(CLI::App&)> defineLifecycle(ops::Action action) {
       addBatchOption(app, options->batch);
       app.get_option("--batch")->excludes("--without-quorum");
     }
-    if (action == ops::Action::kStart) app.add_flag("--now", options->now);
+    if (action == ops::Action::kStart) {
+      app.add_flag("--now", options->now);
+      app.add_option("--arguments", options->arguments)->needs("--now");
+    }
     if (action == ops::Action::kStart)
       app.add_flag("--without-data", options->without_data)->excludes("--without-quorum");
     return [options, action](Context& context) { return runLifecycle(context, action, *options); };

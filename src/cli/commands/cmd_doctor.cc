@@ -207,7 +207,7 @@ bool isFoundAlready(const serve::ClusterProblem& problem) {
   const bool is_restored_registry = problem.kind == Kind::kRegistry && problem.host.empty();
   return problem.service.empty() && !is_restored_registry && problem.kind != Kind::kAlert &&
          problem.kind != Kind::kUndelivered && problem.kind != Kind::kExpiry &&
-         problem.kind != Kind::kMachine;
+         problem.kind != Kind::kMachine && problem.kind != Kind::kOvercommitted;
 }
 
 // Without a registry, these are the problems that the hosts alone show.
@@ -225,6 +225,8 @@ void addProblems(ops::Operation& operation, bool has_registry, Examination& exam
   for (const ops::HostExam& exam : examination.exams) {
     ops::HostReport report{{}, exam.instances};
     report.status.faults.is_new_machine = exam.hello.is_new_machine;
+    report.status.memory_total = exam.memory_total;
+    report.status.cpus = exam.cpus;
     if (exam.reply) {
       report.status.disk_free = exam.reply->disk_free;
       report.status.disk_total = exam.reply->disk_total;

@@ -1,10 +1,13 @@
 // migrate, drain, undrain
 #include <CLI/CLI.hpp>
+#include <algorithm>
 #include <nlohmann/json.hpp>
 
+#include "base/typed_time.h"
 #include "cli/command.h"
 #include "cli/commands/after_failure.h"
 #include "cli/commands/instance_drain.h"
+#include "cli/commands/moves_report.h"
 #include "cli/commands/parallel_option.h"
 #include "cli/exit_codes.h"
 #include "cli/format/failure_summary.h"
@@ -16,86 +19,18 @@
 namespace cctl::cli {
 namespace {
 
-// ---- what was moved ----------------------------------------------------------------------------
-
-Json movesJson(const ops::MigrateOutcome& outcome) {
-  Json services = Json::array();
-  for (const ops::ServiceMoves& one : outcome.services) {
-    Json moves = Json::array(), failures = Json::array();
-    for (const Move& move : one.moves)
-      moves.push_back(
-          {{"instance", move.id.text()}, {"from", move.from.str()}, {"to", move.to.str()}});
-    if (one.outcome)
-      for (const auto& failure : one.outcome->failures) failures.push_back(failureJson(failure));
-    const bool done = one.outcome && !one.outcome->error;
-    services.push_back(
-        {{"service", one.service.str()},
-         {"version", one.version.str()},
-         {"moves", moves},
-         {"done", done},
-         {"stopped_runs", one.outcome ? idsJson(one.outcome->ended_runs) : Json::array()},
-         {"dependants", one.outcome ? dependantsJson(one.outcome->dependants) : Json::array()},
-         {"downtime", one.outcome ? downtimeJson(one.outcome->downtime) : Json::array()},
-         {"failures", failures}});
-  }
-  return services;
-}
-
-// What could not all be put back may run at either place; the error says where.
-std::string_view howFar(const ops::ServiceMoves& moves) {
-  if (!moves.outcome) return "NOT moved";
-  if (!moves.outcome->error || moves.outcome->unrecorded) return "moved";
-  return moves.outcome->error->code == Code::kPartial ? "only partly moved" : "NOT moved";
-}
-
-std::string movesText(const ops::MigrateOutcome& outcome, bool dry_run, const Painter& painter) {
-  std::string text;
-  for (const ops::ServiceMoves& one : outcome.services) {
-    if (dry_run && one.outcome)
-      text += planText(one.outcome->planned, one.outcome->plan, painter) +
-              dependantsText(one.outcome->dependants) + downtimeText(one.outcome->downtime);
-    if (one.outcome)
-      for (const auto& failure : one.outcome->failures) text += failureText(failure);
-    for (const Move& move : one.moves)
-      text += fmt::format("{} {}: {} → {}\n", move.id, dry_run ? "would move" : howFar(one),
-                          move.from, move.to);
-  }
-  return text;
-}
-
-std::string describeFailedMoves(const ops::Operation& operation,
-                                const ops::MigrateOutcome& outcome) {
-  LeftOut failed;
-  for (const ops::ServiceMoves& one : outcome.services)
-    if (one.outcome) failed.add(*one.outcome);
-  return (outcome.error ? errorBeyond(failed.failures, *outcome.error) : "") +
-         describeAfterFailure(operation, failed.failures, failed.hosts,
-                              FailedInstances::kAreRemoved);
-}
-
-size_t movedCount(const ops::MigrateOutcome& outcome) {
-  size_t count = 0;
-  for (const ops::ServiceMoves& one : outcome.services)
-    if (one.outcome && !one.outcome->error) count += one.moves.size();
-  return count;
-}
-
-// After something was moved, a failure is "partly", whatever became of the rest.
-int movesExitCode(const ops::MigrateOutcome& outcome) {
-  if (!outcome.error) {
-    LeftOut left_out;
-    for (const ops::ServiceMoves& one : outcome.services)
-      if (one.outcome) left_out.add(*one.outcome);
-    return left_out.exitCode();
-  }
-  if (outcome.error->code == Code::kCancelled) return kExitInterrupted;
-  return outcome.hasMovedAny() ? kExitPartial : exitCodeOf(outcome.error->code);
+Result<void> setRunWait(ops::Operation& operation, const std::string& text) {
+  if (text.empty()) return {};
+  const Result<Millis> wait = parseTypedDuration(text);
+  if (!wait) return fail(Code::kUsage, "--run-wait: {}", wait.error().message);
+  operation.run_wait = *wait;
+  return {};
 }
 
 // ---- migrate -----------------------------------------------------------------------------------
 
 struct MigrateOptions {
-  std::string target, from, to;
+  std::string target, from, to, run_wait;
   bool skip_unreachable = false;
   bool without_data = false;
   bool accept_links = false;
@@ -122,6 +57,7 @@ Result<int> runMigrate(Context& context, const MigrateOptions& options) {
   request.accept_links = options.accept_links;
   request.dry_run = context.globals().dry_run;
   CCTL_TRY(ops::Operation * operation, context.operation());
+  CCTL_CHECK(setRunWait(*operation, options.run_wait));
   CCTL_TRY(const ops::MigrateOutcome outcome, ops::migrate(*operation, request));
   const int exit_code = withPropagation(outcome.propagation, movesExitCode(outcome));
   warnMissed(context, outcome.propagation.missed);
@@ -175,6 +111,7 @@ Run defineMigrate(CLI::App& app) {
   app.add_option("TARGET", options->target)->required();
   app.add_option("--from", options->from);
   app.add_option("--to", options->to);
+  app.add_option("--run-wait", options->run_wait);
   app.add_flag("--skip-unreachable", options->skip_unreachable);
   app.add_flag("--without-data", options->without_data);
   app.add_flag("--accept-links", options->accept_links);
@@ -199,8 +136,52 @@ Result<HostName> drainedHost(Context& context, const std::string& name) {
   return host;
 }
 
+// Each once, in their order.
+Result<std::vector<HostName>> drainedHosts(Context& context,
+                                           const std::vector<std::string>& names) {
+  std::vector<HostName> hosts;
+  for (const std::string& name : names) {
+    if (namesInstance(name)) return fail(Code::kUsage, "name one instance, or only hosts");
+    CCTL_TRY(const HostName host, drainedHost(context, name));
+    if (!std::ranges::contains(hosts, host)) hosts.push_back(host);
+  }
+  return hosts;
+}
+
+// With several hosts, the JSON result is {hosts: [each result]}. It goes on after a host that has
+// only some failed instances.
+Result<int> forEachHost(Context& context, const std::vector<HostName>& hosts,
+                        const std::function<Result<int>(size_t)>& run) {
+  if (hosts.size() == 1) return run(0);
+  Json results = Json::array();
+  context.collectResults([&](const Json& result) { results.push_back(result); });
+  int whole = kExitOk;
+  std::optional<Error> error;
+  size_t done = 0;
+  for (; done < hosts.size() && (whole == kExitOk || whole == kExitFailed); ++done) {
+    const Result<int> code = run(done);
+    if (!code) error = code.error();
+    if (code != kExitOk) whole = code ? *code : exitCodeOf(code.error().code);
+  }
+  context.collectResults({});
+  if (error && done == 1) return fail(*error);
+  if (error) context.progress().warning(hosts[done - 1].str(), error->message);
+  for (size_t i = done; i < hosts.size(); ++i)
+    context.progress().warning(hosts[i].str(), "was not attempted");
+  if (done > 1 && whole != kExitOk && whole != kExitFailed && whole != kExitInterrupted &&
+      !context.globals().dry_run)
+    whole = kExitPartial;
+  if (context.json())
+    context.printJson({{"format", 1},
+                       {"hosts", results},
+                       {"error", error ? Json(error->message) : Json()},
+                       {"exit", whole}});
+  return whole;
+}
+
 struct DrainOptions {
-  std::string host;
+  std::vector<std::string> hosts;
+  std::string run_wait;
   bool stop = false, leave = false, keep_data = false, skip_unreachable = false,
        without_data = false;
   bool accept_links = false;
@@ -269,30 +250,7 @@ std::string drainResult(const ops::DrainRequest& request, const ops::DrainOutcom
       request.host);
 }
 
-Result<int> runDrain(Context& context, const DrainOptions& options) {
-  context.useDeployedManifests();
-  if (options.stop && options.leave)
-    return fail(Code::kUsage, "--stop and --leave exclude each other");
-  if (namesInstance(options.host)) {
-    if (options.stop || options.leave || options.keep_data || options.parallel > 0 ||
-        options.without_data || options.accept_links)
-      return fail(onlyForHosts("--stop, --leave, --parallel and the options for data"));
-    return runOnInstance(context, ops::Action::kDrain, options.host, options.skip_unreachable);
-  }
-  ops::DrainRequest request;
-  CCTL_TRY(request.host, drainedHost(context, options.host));
-  if (options.stop) request.on_stuck = ops::OnStuck::kStop;
-  if (options.leave) request.on_stuck = ops::OnStuck::kLeave;
-  request.keep_data = options.keep_data;
-  request.parallel = options.parallel;
-  CCTL_TRY(request.lock_wait, context.lockWait());
-  request.skip_unreachable = options.skip_unreachable;
-  request.without_data = options.without_data;
-  request.accept_links = options.accept_links;
-  request.dry_run = context.globals().dry_run;
-  if (!request.dry_run)
-    CCTL_CHECK(context.confirm(fmt::format("Move everything off {}{}?", request.host,
-                                           options.stop ? ", and stop what cannot be moved" : "")));
+Result<int> drainHost(Context& context, const ops::DrainRequest& request) {
   CCTL_TRY(ops::Operation * operation, context.operation());
   CCTL_TRY(const ops::DrainOutcome outcome, ops::drain(*operation, request));
   const int exit_code = withPropagation(outcome.propagation, drainExitCode(outcome));
@@ -307,9 +265,43 @@ Result<int> runDrain(Context& context, const DrainOptions& options) {
   return exit_code;
 }
 
+Result<int> runDrain(Context& context, const DrainOptions& options) {
+  context.useDeployedManifests();
+  if (options.stop && options.leave)
+    return fail(Code::kUsage, "--stop and --leave exclude each other");
+  if (options.hosts.size() == 1 && namesInstance(options.hosts.front())) {
+    if (options.stop || options.leave || options.keep_data || options.parallel > 0 ||
+        options.without_data || options.accept_links || !options.run_wait.empty())
+      return fail(onlyForHosts("--stop, --leave, --parallel, --run-wait and the options for data"));
+    return runOnInstance(context, ops::Action::kDrain, options.hosts.front(), options.skip_unreachable);
+  }
+  ops::DrainRequest request;
+  CCTL_TRY(const std::vector<HostName> hosts, drainedHosts(context, options.hosts));
+  if (options.stop) request.on_stuck = ops::OnStuck::kStop;
+  if (options.leave) request.on_stuck = ops::OnStuck::kLeave;
+  request.keep_data = options.keep_data;
+  request.parallel = options.parallel;
+  CCTL_TRY(request.lock_wait, context.lockWait());
+  request.skip_unreachable = options.skip_unreachable;
+  request.without_data = options.without_data;
+  request.accept_links = options.accept_links;
+  request.dry_run = context.globals().dry_run;
+  if (!request.dry_run)
+    CCTL_CHECK(context.confirm(fmt::format("Move everything off {}{}?", fmt::join(hosts, " "),
+                                           options.stop ? ", and stop what cannot be moved" : "")));
+  CCTL_TRY(ops::Operation * operation, context.operation());
+  CCTL_CHECK(setRunWait(*operation, options.run_wait));
+  request.leaving = {hosts.begin(), hosts.end()};
+  return forEachHost(context, hosts, [&](size_t i) {
+    request.host = hosts[i];
+    return drainHost(context, request);
+  });
+}
+
 Run defineDrain(CLI::App& app) {
   auto options = std::make_shared<DrainOptions>();
-  app.add_option("HOST_OR_INSTANCE", options->host)->required();
+  app.add_option("HOST_OR_INSTANCE", options->hosts)->required();
+  app.add_option("--run-wait", options->run_wait);
   app.add_flag("--stop", options->stop);
   app.add_flag("--leave", options->leave);
   app.add_flag("--keep-data", options->keep_data);
@@ -382,16 +374,7 @@ std::string undrainResult(const ops::UndrainRequest& request, const ops::Undrain
   return text + "\n";
 }
 
-Result<int> runUndrain(Context& context, const std::string& name, ops::UndrainRequest request) {
-  context.useDeployedManifests();
-  if (namesInstance(name)) {
-    if (request.back || request.keep_data || request.parallel > 0 || request.accept_links)
-      return fail(onlyForHosts("--back, --parallel and the options for data"));
-    return runOnInstance(context, ops::Action::kUndrain, name, false);
-  }
-  CCTL_TRY(request.host, drainedHost(context, name));
-  CCTL_TRY(request.lock_wait, context.lockWait());
-  request.dry_run = context.globals().dry_run;
+Result<int> undrainHost(Context& context, const ops::UndrainRequest& request) {
   CCTL_TRY(ops::Operation * operation, context.operation());
   CCTL_TRY(const ops::UndrainOutcome outcome, ops::undrain(*operation, request));
   ops::Propagation propagation = outcome.propagation;
@@ -415,15 +398,33 @@ Result<int> runUndrain(Context& context, const std::string& name, ops::UndrainRe
   return exit_code;
 }
 
+Result<int> runUndrain(Context& context, const std::vector<std::string>& names,
+                       ops::UndrainRequest request) {
+  context.useDeployedManifests();
+  if (names.size() == 1 && namesInstance(names.front())) {
+    if (request.back || request.keep_data || request.parallel > 0 || request.accept_links)
+      return fail(onlyForHosts("--back, --parallel and the options for data"));
+    return runOnInstance(context, ops::Action::kUndrain, names.front(), false);
+  }
+  CCTL_TRY(const std::vector<HostName> hosts, drainedHosts(context, names));
+  CCTL_TRY(request.lock_wait, context.lockWait());
+  request.dry_run = context.globals().dry_run;
+  return forEachHost(context, hosts, [&](size_t i) {
+    request.host = hosts[i];
+    request.later.assign(hosts.begin() + static_cast<std::ptrdiff_t>(i) + 1, hosts.end());
+    return undrainHost(context, request);
+  });
+}
+
 Run defineUndrain(CLI::App& app) {
-  auto host = std::make_shared<std::string>();
+  auto hosts = std::make_shared<std::vector<std::string>>();
   auto request = std::make_shared<ops::UndrainRequest>();
-  app.add_option("HOST_OR_INSTANCE", *host)->required();
+  app.add_option("HOST_OR_INSTANCE", *hosts)->required();
   app.add_flag("--back", request->back);
   app.add_flag("--keep-data", request->keep_data);
   addParallelOption(app, request->parallel);
   app.add_flag("--accept-links", request->accept_links);
-  return [host, request](Context& context) { return runUndrain(context, *host, *request); };
+  return [hosts, request](Context& context) { return runUndrain(context, *hosts, *request); };
 }
 
 }  // namespace

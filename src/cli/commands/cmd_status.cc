@@ -637,6 +637,7 @@ std::optional<serve::Capacity> capacityOf(Context& context, const StatusView& vi
     std::erase_if(outcome.without_failover, is_other);
   }
   std::erase_if(capacity.critical, [](const auto& one) { return one.second == LossOutcome(); });
+  if (target || view.is_limited) capacity.zones.clear();
   return capacity;
 }
 
@@ -682,10 +683,12 @@ std::string topText(Context& context, const WatchedView& view,
           ? wrapped(hostLossText(capacity->critical, target ? target->text() : "", painter),
                     painter.tableColumns())
           : "";
+  const std::string zones =
+      capacity ? wrapped(zoneLossText(capacity->zones, painter), painter.tableColumns()) : "";
   const std::vector<Usage> usages = usagesOf(view, target);
   const std::string instances = instancesText(usages, painter);
   return instances + (instances.empty() ? "" : "\n") + trafficText(view.traffic, target, painter) +
-         (context.hasDeployToken() ? "" : hostsText(view, capacity, painter) + losses);
+         (context.hasDeployToken() ? "" : hostsText(view, capacity, painter) + losses + zones);
 }
 
 Json numberOrNull(const std::optional<double>& number) { return number ? Json(*number) : Json(); }
@@ -722,6 +725,7 @@ Json topJson(Context& context, const WatchedView& view, const std::optional<Targ
           {"host_loss", shows_hosts && capacity && !view.status.is_limited
                             ? serve::hostLossJson(capacity->critical)
                             : Json()},
+          {"zone_loss", shows_hosts && capacity ? serve::zoneLossJson(capacity->zones) : Json()},
           {"hosts", hosts}};
 }
 

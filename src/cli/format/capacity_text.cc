@@ -59,11 +59,42 @@ std::string withoutFailoverText(const std::map<HostName, LossOutcome>& critical,
          "\n";
 }
 
+std::string costOfZone(const serve::ZoneRisk& zone) {
+  const LossOutcome& outcome = zone.outcome;
+  std::vector<std::string> parts;
+  if (zone.unplaced > 0) parts.push_back(humanSize(zone.unplaced) + " would lack room");
+  if (!outcome.stuck.empty())
+    parts.push_back(fmt::format("no host could take {}", foldNames(outcome.stuck)));
+  if (!outcome.without_failover.empty())
+    parts.push_back(fmt::format("{} would be down without `failover`",
+                                foldNames(outcome.without_failover)));
+  return fmt::format("{}", fmt::join(parts, "; "));
+}
+
 }  // namespace
 
 std::string hostLossText(const std::map<HostName, LossOutcome>& critical,
                          const std::string& subject, const Painter& painter) {
   return failoverRoomText(critical, subject, painter) + withoutFailoverText(critical, painter);
+}
+
+std::string zoneLossText(const std::vector<serve::ZoneRisk>& zones, const Painter& painter) {
+  const auto brake = [](bool is_set) {
+    return is_set ? "; that would set the brake, so failover would wait for you" : "";
+  };
+  std::string text;
+  std::map<std::pair<std::string, bool>, std::vector<std::string>> dispensable;
+  for (const serve::ZoneRisk& zone : zones)
+    if (zone.canBeLost())
+      dispensable[{zone.label, zone.sets_brake}].push_back(zone.value);
+    else
+      text += painter.paint(Style::kWarn, fmt::format("{} cannot be lost: {}{}", zone.name(),
+                                                      costOfZone(zone), brake(zone.sets_brake))) +
+              "\n";
+  for (const auto& [kind, values] : dispensable)
+    text += fmt::format("{} {} can be lost{}\n", kind.first, fmt::join(values, " or "),
+                        brake(kind.second));
+  return text;
 }
 
 }  // namespace cctl::cli

@@ -5,7 +5,7 @@
 #include <string>
 
 #include "cli/terminal/terminal.h"
-#include "model/place/host_losses.h"
+#include "serve/core/capacity.h"
 
 namespace cctl::cli {
 
@@ -13,5 +13,8 @@ namespace cctl::cli {
 // the answer is limited to, or empty.
 std::string hostLossText(const std::map<HostName, LossOutcome>& critical,
                          const std::string& subject, const Painter& painter);
+
+// One line for each zone that cannot be lost; the others share lines.
+std::string zoneLossText(const std::vector<serve::ZoneRisk>& zones, const Painter& painter);
 
 }  // namespace cctl::cli

@@ -7,6 +7,15 @@
 #include "model/render/links.h"
 
 namespace cctl::cli {
+namespace {
+
+std::string linkNote(const protocol::LinkStatus& link) {
+  if (!link.problem.empty() || link.connected == 0) return link.problem;
+  return fmt::format("{:.0f}% cross zones",
+                     100 * static_cast<double>(link.crossed) / static_cast<double>(link.connected));
+}
+
+}  // namespace
 
 std::string linksText(const std::map<HostName, Result<ops::HostReport>>& reports,
                       const Painter& painter, bool all) {
@@ -36,7 +45,7 @@ std::string linksText(const std::map<HostName, Result<ops::HostReport>>& reports
     table.add({fmt::format("{}.{}", link->service, link->name), host.str(),
                fmt::format("{}:{}", kLinkHost, link->local_port), link->target,
                std::to_string(link->endpoints), std::to_string(link->open),
-               std::to_string(link->waiting), std::to_string(link->failed), link->problem},
+               std::to_string(link->waiting), std::to_string(link->failed), linkNote(*link)},
               link->problem.empty() ? healthy : Style::kBad);
   }
   return "\n" + table.text(painter) + summary;

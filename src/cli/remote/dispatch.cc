@@ -54,9 +54,10 @@ std::string questionOf(const ParsedLine& line) {
   if (line.words[0] == "stop" && !selection.empty())
     return fmt::format("Stop {}{}? It stays so until started.",
                        line.operands.empty() ? "everything " : "", fmt::join(selection, " "));
+  if (line.words[0] == "rebalance") return "Move instances to even out the hosts?";
   if (line.words[0] != "drain" || line.operands.front().contains('/')) return "";
   return fmt::format(
-      "Move everything off {}{}?", line.operands.front(),
+      "Move everything off {}{}?", fmt::join(line.operands, " "),
       std::ranges::count(line.options, "--stop") > 0 ? ", and stop what cannot be moved" : "");
 }
 

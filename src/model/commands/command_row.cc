@@ -28,6 +28,7 @@ std::vector<CommandOption> CommandRow::optionsOn(Surface surface) const {
     if (!key.empty())
       offered.push_back({.key = key.substr(0, key.find('=')), .has_value = key.ends_with('=')});
   if (stops_instances) offered.push_back({.key = "allow_degraded"});
+  if (reserves) offered.push_back({.key = "overcommit"});
   if (surface == Surface::kRemote) return offered;
   for (const std::string_view key :
        splitAt(surface == Surface::kApi ? not_in_api : not_in_playbook, " "))

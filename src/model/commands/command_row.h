@@ -38,7 +38,7 @@ enum class RemoteOperands {
 };
 
 // The paths of the API's action. `kOwnGroup` is the first word of the name, as in alerts/silence.
-enum class ApiSubject { kClosed, kService, kServiceOrHost, kOwnGroup };
+enum class ApiSubject { kClosed, kService, kServiceOrHost, kServiceOrCluster, kOwnGroup };
 
 enum class PlayStepKind { kClosed, kStep, kAskingStep };
 
@@ -57,6 +57,7 @@ struct CommandRow {
   CommandNeeds needs = CommandNeeds::kHosts;
   bool changes = true;
   bool stops_instances = false;  // so it has the option `allow_degraded`
+  bool reserves = false;         // memory on hosts, so it has the option `overcommit`
   CommandPrints prints = CommandPrints::kText;
 
   LeastRole role = LeastRole::kNone;

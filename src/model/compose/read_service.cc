@@ -162,6 +162,11 @@ void readResources(Keys& keys, const char* memory, Node& settings) {
         textNode(keys.get("cpus").where(), fmt::format("{}{}", cpus[0] == '.' ? "0" : "", cpus)));
 }
 
+void readReservation(Keys& keys, const char* key, Node& settings) {
+  if (const uint64_t bytes = keys.parsed(key, parseByteCount).value_or(0); bytes > 0)
+    setMember(settings, "limits", "reserve", textNode(keys.get(key).where(), exactSize(bytes)));
+}
+
 void readCpusAndOomScore(Keys& keys, Node& settings) {
   for (const auto& [theirs, ours] : {std::pair("cpuset", "cpus"), {"oom_score_adj", "oom_score"}})
     if (const std::string text = keys.text(theirs); !text.empty())
@@ -175,7 +180,9 @@ void readDeploy(Keys keys, const Reading& r) {
   Keys resources = keys.map("resources");
   Keys limits = resources.map("limits");
   readResources(limits, "memory", r.service.settings);
-  resources.map("reservations").refuse("devices", "a container gets no devices");
+  Keys reservations = resources.map("reservations");
+  readReservation(reservations, "memory", r.service.settings);
+  reservations.refuse("devices", "a container gets no devices");
 }
 
 // A manifest has one number, so a program gets all that it could have asked for.
@@ -212,6 +219,7 @@ void readSettings(Keys& keys, Node& settings) {
   if (const auto grace = keys.parsed("stop_grace_period", parseTimeSpan))
     setMember(settings, "stop", "grace", with("stop_grace_period", formatDuration(*grace)));
   readResources(keys, "mem_limit", settings);
+  readReservation(keys, "mem_reservation", settings);
   readUlimits(keys.map("ulimits"), settings);
 }
 
@@ -298,7 +306,7 @@ void readService(const Node& node, const Reading& reading) {
   keys.allowOnly(
       "annotations attach blkio_config cgroup_parent cpu_count cpu_percent cpu_period cpu_quota "
       "cpu_rt_period cpu_rt_runtime cpu_shares develop domainname isolation label_file "
-      "labels logging mem_reservation mem_swappiness memswap_limit oom_kill_disable "
+      "labels logging mem_swappiness memswap_limit oom_kill_disable "
       "pids_limit pull_policy pull_refresh_after stdin_open storage_opt tty userns_mode");
 }
 

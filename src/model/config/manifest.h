@@ -37,6 +37,7 @@ struct Place {
   int per_host = 1;
   std::string spread;  // label whose values are used evenly; empty: none
   Location where;
+  std::vector<ServiceName> apart{};  // services whose hosts it avoids
 };
 
 struct Port {
@@ -65,6 +66,7 @@ struct ServiceLink {
   Location where{};
   std::optional<uint16_t> local_port{};  // at which the program reaches it; nullopt: any
   bool waits_once = false;               // `wait` counts for each outage, not each connection
+  std::string prefer{};  // a host label: connections stay within its value; empty: none
 };
 
 struct ConfigFile {
@@ -185,6 +187,7 @@ struct Limits {
   std::optional<uint64_t> memory;   // bytes, of all its processes together
   std::optional<int> cpu;           // thousandths of a processor
   Scheduling scheduling{};
+  std::optional<uint64_t> reserve{};  // bytes that placement counts in place of `memory`
 };
 
 struct LogLimits {
@@ -216,6 +219,7 @@ struct JobSchedule {
   std::string cron{};  // accepted by the parser in model/core/schedule.h
   std::string timezone = "UTC";
   std::optional<Millis> timeout{};  // of one run; nullopt: no limit
+  int retries = 0;                  // further attempts of a failed run
 };
 
 // `backups` of cluster.yaml. Its texts may use only {{secret.NAME}}.
@@ -312,7 +316,7 @@ struct Manifest {
   ServiceHooks hooks;
   std::optional<HookCommand> check;  // validates a new rendering before it is used
   std::optional<ReloadMethod> reload;
-  std::optional<JobSchedule> schedule;  // makes it a job: one instance, no ports, no failover
+  std::optional<JobSchedule> schedule;  // makes it a job, which has no ports
   std::optional<FailoverPolicy> failover;
   std::optional<BackupSettings> backup;
   std::string primary_probe;  // "api:/primary"; see model/core/primary.h

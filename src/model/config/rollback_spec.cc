@@ -27,7 +27,8 @@ void keepPlacement(const Manifest& then, const Manifest& now, Json& keys) {
   const bool creates_mount =
       then.container &&
       std::ranges::any_of(then.container->mounts, [](const auto& one) { return one.create; });
-  if ((!then.isJob() || now.isJob()) && !(then.isReplicaSet() && now.isGuest()) &&
+  if ((!then.isJob() || now.isJob()) && !(then.isTask() && now.place.count > 1) &&
+      !(then.isReplicaSet() && now.isGuest()) &&
       (!creates_mount || now.place.hosts.size() == 1))
     copyKey(today, "place", keys);
   const bool keeps_own_data =
@@ -38,8 +39,10 @@ void keepPlacement(const Manifest& then, const Manifest& now, Json& keys) {
 
   if ((now.isGuest() || now.stateful) && !keeps_own_data) copyKey(today, "data_of", keys);
   if (now.isGuest() && !then.isGuest()) copyKey(today, "user", keys);
-  const bool runs_alone = then.isJob() || (keeps_own_data ? then.stateful : now.stateful);
-  if ((runs_alone || keys.contains("data_of")) && now.failover) keys.erase("failover");
+  const bool is_stateful = keeps_own_data ? then.stateful : now.stateful;
+  const bool runs_alone = then.isJob() || is_stateful;
+  const bool may_fail_over = !is_stateful && !then.isTask() && (!then.isJob() || now.isJob());
+  if ((!may_fail_over || keys.contains("data_of")) && now.failover) keys.erase("failover");
   const bool may_overlap = !runs_alone || (now.overlaps() && !then.isJob() && !then.isReplicaSet());
   if ((!may_overlap || !then.allPortsShareable()) &&
       now.upgrade.order == UpgradeOrder::kStartFirst && keys.contains("upgrade"))

@@ -70,6 +70,7 @@ Json toJson(const Endpoint& endpoint) {
   if (!endpoint.primary_probe.empty()) json["primary_probe"] = endpoint.primary_probe;
   if (endpoint.silent) json["silent"] = true;
   if (endpoint.degraded) json["degraded"] = true;
+  if (!endpoint.spread.empty()) json["spread"] = endpoint.spread;
   return json;
 }
 
@@ -100,6 +101,7 @@ Result<Endpoint> parseEndpoint(const Json& json) {
     endpoint.primary_probe = textMember(json, "primary_probe").value_or("");
   endpoint.silent = json.contains("silent") && json["silent"] == true;
   endpoint.degraded = json.contains("degraded") && json["degraded"] == true;
+  if (json.contains("spread")) endpoint.spread = textMember(json, "spread").value_or("");
   return endpoint;
 }
 

@@ -34,6 +34,7 @@ struct Endpoint {
   bool silent = false;
   // It is unhealthy for a lapse or a due restart, so its process still accepts connections.
   bool degraded = false;
+  std::string spread{};  // its host's value of the service's `place.spread` label
 
   friend bool operator==(const Endpoint&, const Endpoint&) = default;
 };

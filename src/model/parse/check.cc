@@ -24,6 +24,7 @@
 #include "model/parse/reader.h"
 #include "model/parse/unknown_names.h"
 #include "model/place/placement.h"
+#include "model/render/links.h"
 #include "model/render/member_uses.h"
 #include "model/render/shadowed.h"
 
@@ -115,6 +116,7 @@ class ServiceChecker {
     checkGroup();
     checkHosts();
     checkSpread();
+    checkApart();
     checkSchedule();
     checkMinServing();
     checkDependencies();
@@ -166,6 +168,35 @@ class ServiceChecker {
                     fmt::format("place.spread: {} without the label {}", foldNodeSet(without),
                                 printable(label)),
                     "label every host of the group, or remove spread");
+  }
+
+  void checkApart() {
+    for (const ServiceName& name : manifest_.place.apart) {
+      const auto report = [&](const std::string& text, std::string hint) {
+        problems_.add(placeOf(manifest_, {"place", "apart"}), "place.apart: " + text,
+                      std::move(hint));
+      };
+      const Manifest* other = inventory_.findService(name);
+      if (name == manifest_.service)
+        report(fmt::format("{} names itself", name), "remove it; its instances avoid each other");
+      else if (other == nullptr && inventory_.applications.contains(name))
+        report(fmt::format("{} is an application", name),
+               fmt::format("name its processes: {}", fmt::join(inventory_.processesOf(name), ", ")));
+      else if (other == nullptr && services_read_)
+        report(fmt::format("there is no service \"{}\"", name),
+               spellingHint(name.str(), keysOf(inventory_.services), "remove it"));
+      else if (other != nullptr && (needsHostOf(manifest_, *other) || needsHostOf(*other, manifest_)))
+        report(fmt::format("{} and {} must share a host, for `data_of` or a link to a local port",
+                           manifest_.service, name),
+               "remove it");
+    }
+  }
+
+  bool needsHostOf(const Manifest& one, const Manifest& other) const {
+    return one.data_of == other.service ||
+           std::ranges::any_of(one.links, [&](const ServiceLink& link) {
+             return link.target == other.service && leadsToLocalPort(inventory_, link);
+           });
   }
 
   void checkMinServing() {

@@ -11,7 +11,7 @@
 namespace cctl {
 namespace {
 
-// SERVICE, or {service, port, instance, wait, wait_if_stopped, ordered, local_port, aliases}.
+// SERVICE, or {service, port, instance, wait, wait_if_stopped, ordered, local_port, prefer, aliases}.
 std::optional<ServiceLink> readServiceLink(const Node::Member& member, Problems& problems) {
   const std::string what = "connect." + member.key;
   ServiceLink link{member.key, {}};
@@ -36,6 +36,8 @@ std::optional<ServiceLink> readServiceLink(const Node::Member& member, Problems&
     if (const Node* port = map.find("local_port"))
       if (const auto number = readInteger(*port, what + ".local_port", 1, 65535, problems))
         link.local_port = static_cast<uint16_t>(*number);
+    if (const Node* prefer = map.find("prefer"))
+      link.prefer = readText(*prefer, what + ".prefer", problems).value_or("");
     map.find("aliases");  // see readContainer()
     map.finish();
   }
@@ -104,6 +106,22 @@ void checkSharesHosts(const Inventory& inventory, const Manifest& client, const 
       "give both the same `place.hosts`, or remove `local` from that port", problems);
 }
 
+void checkPreference(const Manifest& client, const ServiceLink& link, const Manifest& target,
+                     Problems& problems) {
+  if (link.prefer.empty()) return;
+  if (link.instance || target.isReplicaSet())
+    return reportLink(link,
+                      fmt::format("`prefer` has no choice, because the link leads to {}",
+                                  link.instance ? "one instance" : "a primary"),
+                      "remove prefer", problems);
+  for (const Manifest* end : {&client, &target})
+    if (end->place.spread != link.prefer)
+      reportLink(link,
+                 fmt::format("`prefer: {0}` needs `spread: {0}` in the place of {1}",
+                             printable(link.prefer), end->service),
+                 "add that, or remove prefer", problems);
+}
+
 }  // namespace
 
 std::vector<ServiceLink> readLinks(const Node& node, Problems& problems) {
@@ -141,6 +159,7 @@ void checkLinkTargets(const Inventory& inventory, const Manifest& manifest, bool
       continue;
     }
     checkTargetPort(link, *target, problems);
+    checkPreference(manifest, link, *target, problems);
     if (leadsToLocalPort(inventory, link)) checkSharesHosts(inventory, manifest, link, problems);
     const int count = instanceCount(inventory, *target);
     if (!link.instance && target->isReplicaSet() && leadsToLocalPort(inventory, link))

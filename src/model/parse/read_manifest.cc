@@ -297,8 +297,18 @@ class ManifestReader {
         manifest_.place.per_host = static_cast<int>(*n);
     if (const Node* spread = place.find("spread"))
       manifest_.place.spread = readText(*spread, "place.spread", problems_).value_or("");
+    if (const Node* apart = place.find("apart")) readApart(*apart);
     place.finish();
     checkPlace(*node);
+  }
+
+  void readApart(const Node& node) {
+    if (!readList(node, "place.apart", "[orders]", problems_)) return;
+    std::vector<ServiceName>& apart = manifest_.place.apart;
+    for (const Node& item : node.items())
+      if (const auto name = readParsed(item, "place.apart", parseServiceName, problems_);
+          name && !std::ranges::contains(apart, *name))
+        apart.push_back(*name);
   }
 
   void readPlaceHosts(const Node& node) {
@@ -546,10 +556,23 @@ class ManifestReader {
     if (const Node* memory = limits->find("memory"))
       manifest_.limits.memory =
           readSize(*memory, "limits.memory", uint64_t{1} << 20, uint64_t{1} << 44, problems_);
+    if (const Node* reserve = limits->find("reserve")) readReserve(*reserve);
     if (const Node* cpu = limits->find("cpu"))
       manifest_.limits.cpu = readParsed(*cpu, "limits.cpu", parseProcessors, problems_);
     manifest_.limits.scheduling = readScheduling(*limits);
     limits->finish();
+  }
+
+  void readReserve(const Node& node) {
+    Limits& limits = manifest_.limits;
+    limits.reserve =
+        readSize(node, "limits.reserve", uint64_t{1} << 20, uint64_t{1} << 44, problems_);
+    if (limits.memory && limits.reserve > limits.memory)
+      problems_.add(node.where(),
+                    fmt::format("limits.reserve: {} is more than the instance may use, because "
+                                "limits.memory is {}",
+                                humanSize(*limits.reserve), humanSize(*limits.memory)),
+                    "lower it, or raise limits.memory");
   }
 
   // "unlimited", or a size of at least `least` bytes.

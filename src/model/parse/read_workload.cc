@@ -241,9 +241,19 @@ class WorkloadReader {
 
   void checkJob() {
     const Place& place = manifest_.place;
-    if (place.group.empty() ? place.hosts.size() > 1 || place.per_host != 1 : place.count != 1)
-      problems_.add(place.where, "place: a job has one instance on one host",
-                    "name one host, or a group with count: 1");
+    if (place.group.empty() ? place.hosts.size() > 1 || place.per_host != 1 : !place.count)
+      problems_.add(place.where, "place: a job has one instance on one host, or a count of shards",
+                    "name one host, or a group with a count");
+    if (place.count > 1 && (manifest_.isTask() || manifest_.isGuest()))
+      problems_.add(place.where,
+                    fmt::format("place: {} has no shards",
+                                manifest_.isTask() ? "a task" : "a job with data_of"),
+                    "write count: 1");
+    if (manifest_.isTask() && manifest_.schedule->retries > 0)
+      problems_.add(locationOf("schedule"), "schedule.retries does not apply to a task",
+                    "remove it; a deploy that fails can be repeated");
+    // After a failover, its old host must not run it again when it boots.
+    if (manifest_.failover && manifest_.source.find("boot") == nullptr) manifest_.boot_waits = true;
     for (const char* key : {"ports", "health", "restart", "reload", "on_change"}) {
       const Node* node = manifest_.source.find(key);
       if (node != nullptr && !node->members().empty())
@@ -263,14 +273,14 @@ class WorkloadReader {
                                       manifest_.schedule->timeout.value_or(kDeployHookTimeout)};
   }
 
-  // An instance never runs on two hosts, and twice on one only if the manifest asks for that.
+  // An instance with data never runs on two hosts, and twice on one only if the manifest asks for
+  // that.
   void requireOneProcess() {
-    const char* const kind = manifest_.isJob() ? "a job" : "a stateful service";
-    if (manifest_.failover)
+    if (manifest_.failover && (manifest_.stateful || manifest_.isTask()))
       problems_.add(locationOf("failover"),
-                    fmt::format("failover: {} cannot fail over, because {}", kind,
-                                manifest_.isJob() ? "a host that is cut off would still run it"
-                                                  : "its data stays on the lost host"),
+                    manifest_.stateful ? "failover: a stateful service cannot fail over, because "
+                                         "its data stays on the lost host"
+                                       : "failover: a task runs only during a deploy",
                     "remove failover, and move it with `clusterctl migrate` when needed");
     const Node* upgrade = manifest_.source.find("upgrade");
     const Node* order = upgrade != nullptr ? upgrade->find("order") : nullptr;
@@ -305,6 +315,9 @@ JobSchedule readSchedule(const Node& node, const std::string& what, Problems& pr
     schedule.timezone =
         readParsed(*zone, what + ".timezone", parseTimeZoneName, problems).value_or("UTC");
   schedule.timeout = readTimeout(map, kLongestJob);
+  if (const Node* retries = what == "schedule" ? map.find("retries") : nullptr)
+    schedule.retries =
+        static_cast<int>(readInteger(*retries, "schedule.retries", 0, 100, problems).value_or(0));
   map.finish();
   return schedule;
 }

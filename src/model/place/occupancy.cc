@@ -5,8 +5,11 @@
 namespace cctl {
 
 Footprint footprintOf(const Manifest& manifest) {
-  Footprint footprint{.memory = manifest.limits.memory.value_or(0),
-                      .cpu = static_cast<uint64_t>(manifest.limits.cpu.value_or(0))};
+  const Limits& limits = manifest.limits;
+  Footprint footprint{.memory = limits.reserve.value_or(limits.memory.value_or(0)),
+                      .cpu = static_cast<uint64_t>(limits.cpu.value_or(0)),
+                      .is_promised = limits.reserve.has_value(),
+                      .apart = manifest.place.apart};
   for (const Port& port : manifest.ports)
     if (port.fixed) footprint.ports.push_back({*port.fixed, port.udp});
   const bool has_own_port = !footprint.ports.empty();
@@ -29,6 +32,9 @@ Footprint combined(Footprint one, const Footprint& other) {
       (one.shares_ports || one.ports.empty()) && (other.shares_ports || other.ports.empty());
   for (const FixedPort& port : other.ports)
     if (std::ranges::count(one.ports, port) == 0) one.ports.push_back(port);
+  one.is_promised |= other.is_promised;
+  for (const ServiceName& service : other.apart)
+    if (!std::ranges::contains(one.apart, service)) one.apart.push_back(service);
   return one;
 }
 
@@ -38,10 +44,19 @@ void Reserved::add(const Footprint& footprint, int count) {
   cpu += footprint.cpu * static_cast<uint64_t>(count);
   if (footprint.memory == 0) without_memory_limit += count;
   if (footprint.cpu == 0) without_cpu_limit += count;
+  if (footprint.is_promised) promised += count;
+}
+
+int OccupiedHost::countOf(const ServiceName& service) const {
+  const auto found = instances.find(service);
+  return found == instances.end() ? 0 : found->second;
 }
 
 Occupancy::Occupancy(const Footprints& footprints, const Placements& placements) {
-  for (const auto& [service, footprint] : footprints) services_[service].footprint = footprint;
+  for (const auto& [service, footprint] : footprints) {
+    services_[service].footprint = footprint;
+    for (const ServiceName& other : footprint.apart) services_[other].avoided_by.push_back(service);
+  }
   for (const auto& [service, placement] : placements)
     for (const Placed& placed : placement) add(placed);
 }
@@ -51,6 +66,7 @@ void Occupancy::add(const Placed& placed) {
   if (++service.times_added[placed] > 1) return;
   OccupiedHost& host = hosts_[placed.host];
   host.reserved.add(service.footprint, 1);
+  ++host.instances[placed.instance.service];
   for (const FixedPort& port : service.footprint.ports) host.ports.emplace(port, placed.instance);
 }
 
@@ -61,6 +77,7 @@ void Occupancy::remove(const Placed& placed) {
   service.times_added.erase(found);
   OccupiedHost& host = hosts_[placed.host];
   host.reserved.add(service.footprint, -1);
+  if (--host.instances[placed.instance.service] == 0) host.instances.erase(placed.instance.service);
   std::erase_if(host.ports, [&](const auto& one) { return one.second == placed.instance; });
 }
 
@@ -86,6 +103,12 @@ Placement Occupancy::placement(const ServiceName& service) const {
   if (const auto found = services_.find(service); found != services_.end())
     for (const auto& [placed, times] : found->second.times_added) placement.push_back(placed);
   return placement;
+}
+
+const std::vector<ServiceName>& Occupancy::avoidedBy(const ServiceName& service) const {
+  static const std::vector<ServiceName> kNone;
+  const auto found = services_.find(service);
+  return found == services_.end() ? kNone : found->second.avoided_by;
 }
 
 std::vector<ServiceName> Occupancy::services() const {

@@ -19,11 +19,13 @@ struct FixedPort {
 
 // What one instance of a service reserves on its host.
 struct Footprint {
-  uint64_t memory = 0;  // `limits.memory` in bytes; 0: no limit
+  uint64_t memory = 0;  // `limits.reserve`, or else `limits.memory`, in bytes; 0: neither
   uint64_t cpu = 0;     // `limits.cpu` in thousandths of a CPU; 0: no limit
   std::vector<FixedPort> ports{};
   // All of `ports` are those of links, which the instances of a service on one host share.
   bool shares_ports = false;
+  bool is_promised = false;          // `limits.reserve` is written
+  std::vector<ServiceName> apart{};  // `place.apart`
 
   bool hasLimit() const { return memory > 0 || cpu > 0; }
 };
@@ -41,6 +43,7 @@ struct Reserved {
   uint64_t cpu = 0;
   int without_memory_limit = 0;  // instances
   int without_cpu_limit = 0;
+  int promised = 0;  // instances with a written `limits.reserve`
 
   // A negative `count` subtracts.
   void add(const Footprint& footprint, int count);
@@ -58,6 +61,12 @@ struct OccupiedHost {
   HostCondition condition{};
   Reserved reserved{};
   std::multimap<FixedPort, InstanceId> ports{};
+  std::map<ServiceName, int> instances{};  // has no zeros
+
+  int countOf(const ServiceName& service) const;
+  bool isOvercommitted() const {
+    return condition.size.memory > 0 && reserved.memory > condition.size.memory;
+  }
 };
 
 // A host that it was not told about is open, empty, and of unknown size. References to a host stay
@@ -78,6 +87,8 @@ class Occupancy {
   const OccupiedHost& host(const HostName& name) const;
   const Footprint& footprint(const ServiceName& service) const;
   Placement placement(const ServiceName& service) const;
+  // The services whose `place.apart` names this one.
+  const std::vector<ServiceName>& avoidedBy(const ServiceName& service) const;
   // Those with instances.
   std::vector<ServiceName> services() const;
 
@@ -85,6 +96,7 @@ class Occupancy {
   struct Service {
     Footprint footprint{};
     std::map<Placed, int> times_added{};
+    std::vector<ServiceName> avoided_by{};
   };
 
   std::map<HostName, OccupiedHost> hosts_;

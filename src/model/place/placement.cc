@@ -11,6 +11,15 @@ std::string labelOf(const Inventory& inventory, const HostName& host, const std:
   return value == found->labels.end() ? std::string() : value->second;
 }
 
+SpreadValues spreadValuesOf(const Inventory& inventory, const Manifest& manifest,
+                            const Placement& placement) {
+  SpreadValues values;
+  if (manifest.place.spread.empty()) return values;
+  for (const Placed& one : placement)
+    values[one.host] = labelOf(inventory, one.host, manifest.place.spread);
+  return values;
+}
+
 std::vector<HostName> eligibleHosts(const Inventory& inventory, const Manifest& manifest) {
   const Manifest* owner = inventory.findService(manifest.data_of);
   const Place& place = (owner != nullptr ? *owner : manifest).place;

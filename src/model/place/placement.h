@@ -30,6 +30,11 @@ struct Move {
 // Empty if the host does not have that label.
 std::string labelOf(const Inventory& inventory, const HostName& host, const std::string& label);
 
+// The value of a service's `spread` label on each host of a placement. Empty without that key.
+using SpreadValues = std::map<HostName, std::string>;
+SpreadValues spreadValuesOf(const Inventory& inventory, const Manifest& manifest,
+                            const Placement& placement);
+
 // The hosts that a service may run on, in their order.
 std::vector<HostName> eligibleHosts(const Inventory& inventory, const Manifest& manifest);
 

@@ -83,14 +83,16 @@ std::vector<Move> movesTowards(const PlaceInput& input, const HostName& to,
   std::vector<Move> moves;
   while (!chooser.checkHost(to)) {
     auto next = others.end();
-    std::pair<bool, std::pair<int, int>> highest;
+    std::pair<bool, Crowding> highest;
     for (auto one = others.begin(); one != others.end(); ++one) {
       chooser.remove(one->host);
-      const auto here = chooser.spreadAt(one->host);
-      const auto there = chooser.spreadAt(to);
+      const Crowding here = chooser.crowdingAt(one->host);
+      const Crowding there = chooser.crowdingAt(to);
+      const bool is_fuller = chooser.excessAt(to) > chooser.excessAt(one->host);
       chooser.add(one->host);
       const bool returns = rules.returning.contains(one->instance.index);
-      const bool moves_there = returns ? there <= here : there < here && chooser.hasRoom(to);
+      const bool moves_there =
+          returns ? there <= here && !is_fuller : there < here && chooser.hasRoom(to);
       if (!moves_there || std::pair(returns, here) < highest) continue;
       next = one;
       highest = {returns, here};

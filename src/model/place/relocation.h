@@ -22,8 +22,8 @@ struct ReturnRules {
   std::set<int> returning{};  // and of those that were on the host before
 };
 // The moves to a host that was away. Instances that were there return unless that spreads the
-// service worse. Others follow, from the fullest host first, while the host has room and that
-// spreads the service better.
+// service worse, or the host would be overcommitted and fuller than the one that they leave. Others
+// follow, from the fullest host first, while the host has room and that spreads the service better.
 std::vector<Move> movesTowards(const PlaceInput& input, const HostName& to,
                                const ReturnRules& rules = {});
 

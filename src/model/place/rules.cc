@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 #include <map>
+#include <span>
 #include <string_view>
 
 #include "model/config/chosen_ports.h"
@@ -33,6 +34,7 @@ struct PlaceApplicant {
   // Of memory if the footprint has that, and otherwise of CPUs.
   uint64_t median_limit = 0;
   uint64_t median_size = 0;
+  std::span<const ServiceName> unwanted{};
 };
 
 enum class PlaceRuleEffect {
@@ -41,7 +43,15 @@ enum class PlaceRuleEffect {
   kLastResort,            // ranks; a host that scores has no room
   kRanks,
 };
-enum class PlaceRuleScope { kAll, kWithCount, kWithoutCount, kWithPort, kWithMemory, kWithLimit };
+enum class PlaceRuleScope {
+  kAll,
+  kWithCount,
+  kWithoutCount,
+  kWithPort,
+  kWithMemory,
+  kWithLimit,
+  kWithApart,
+};
 
 struct PlaceRuleRow {
   PlaceRule rule;
@@ -75,6 +85,19 @@ bool lacksMemory(const PlaceCandidate& c, uint64_t needed) {
   return memory > 0 && needed > memory;
 }
 
+double relativeExcess(const PlaceApplicant& a, const PlaceCandidate& c) {
+  const uint64_t needed = memoryWithApplicant(a, c);
+  const uint64_t memory = c.host->condition.size.memory;
+  return lacksMemory(c, needed) ? static_cast<double>(needed - memory) / static_cast<double>(memory)
+                                : 0;
+}
+
+int countUnwanted(const PlaceApplicant& a, const OccupiedHost& host) {
+  int count = 0;
+  for (const ServiceName& service : a.unwanted) count += host.countOf(service);
+  return count;
+}
+
 uint64_t sharedLimit(const PlaceApplicant& a, const Footprint& footprint) {
   return a.footprint.memory > 0 ? footprint.memory : footprint.cpu;
 }
@@ -101,7 +124,7 @@ using A = const PlaceApplicant&;
 using C = const PlaceCandidate&;
 
 // kPlace makes the candidates, and kOrder is their order, so neither has a row.
-constexpr std::array<PlaceRuleRow, 17> kRuleRows{{
+constexpr std::array<PlaceRuleRow, 18> kRuleRows{{
     {PlaceRule::kDrained, PlaceRuleEffect::kExcludes, PlaceRuleScope::kAll,
      [](A, C c) -> double { return c.host->condition.is_drained; }},
     {PlaceRule::kAvoided, PlaceRuleEffect::kExcludes, PlaceRuleScope::kAll,
@@ -128,13 +151,15 @@ constexpr std::array<PlaceRuleRow, 17> kRuleRows{{
      [](A a, C c) -> double { return lacksMemory(c, a.footprint.memory); },
      "that host's memory covers its limit"},
     {PlaceRule::kMemoryFits, PlaceRuleEffect::kLastResort, PlaceRuleScope::kWithMemory,
-     [](A a, C c) -> double { return lacksMemory(c, memoryWithApplicant(a, c)); },
-     "that host's memory covers the limits of all its instances"},
+     relativeExcess, "that host's memory covers the limits of all its instances, or comes closest"},
     {PlaceRule::kSpreadOverLabel, PlaceRuleEffect::kRanks, PlaceRuleScope::kAll,
      [](A, C c) -> double { return *c.on_label; },
      "that host's `spread` label has the fewest instances of the service"},
     {PlaceRule::kSpreadOverHosts, PlaceRuleEffect::kRanks, PlaceRuleScope::kAll,
      [](A, C c) -> double { return *c.own; }, "that host has the fewest instances of the service"},
+    {PlaceRule::kApart, PlaceRuleEffect::kRanks, PlaceRuleScope::kWithApart,
+     [](A a, C c) -> double { return countUnwanted(a, *c.host); },
+     "that host has the fewest instances that it is to be `apart` from"},
     {PlaceRule::kDiskHasRoom, PlaceRuleEffect::kRanks, PlaceRuleScope::kWithCount,
      [](A, C c) -> double { return c.host->condition.size.disk != DiskSpace::kRoom; },
      "that host's disk is not nearly full"},
@@ -145,7 +170,8 @@ constexpr std::array<PlaceRuleRow, 17> kRuleRows{{
      "that host has the fewest instances"},
 }};
 
-bool isInScope(PlaceRuleScope scope, const Place& place, const Footprint& footprint) {
+bool isInScope(PlaceRuleScope scope, const Place& place, const PlaceApplicant& applicant) {
+  const Footprint& footprint = applicant.footprint;
   switch (scope) {
     case PlaceRuleScope::kAll:
       return true;
@@ -159,6 +185,8 @@ bool isInScope(PlaceRuleScope scope, const Place& place, const Footprint& footpr
       return place.count && footprint.memory > 0;
     case PlaceRuleScope::kWithLimit:
       return place.count && footprint.hasLimit();
+    case PlaceRuleScope::kWithApart:
+      return place.count && !applicant.unwanted.empty();
   }
   return false;
 }
@@ -183,11 +211,12 @@ struct HostChooser::Table {
   std::map<HostName, size_t> positions{};
   std::map<HostName, int> by_host{};  // the instances of the service
   std::map<std::string, int> by_label{};
+  std::vector<ServiceName> unwanted{};
 
   void addRows(const PlaceInput& input) {
     const Place& place = input.manifest.place;
     for (const PlaceRuleRow& row : kRuleRows) {
-      if (!isInScope(row.scope, place, applicant.footprint)) continue;
+      if (!isInScope(row.scope, place, applicant)) continue;
       const bool spares_deploy = row.effect == PlaceRuleEffect::kExcludesUnlessDeploy;
       if (row.effect == PlaceRuleEffect::kExcludes || (spares_deploy && !input.is_deploy))
         exclusions.push_back(&row);
@@ -196,20 +225,22 @@ struct HostChooser::Table {
     }
   }
 
-  void addCandidates(const PlaceInput& input) {
-    for (const HostName& name : eligibleHosts(input.inventory, input.manifest))
-      if (positions.emplace(name, candidates.size()).second)
-        candidates.push_back(
-            {.name = name,
-             .host = &input.occupancy.host(name),
-             .own = &by_host[name],
-             .on_label = &by_label[labelOf(input.inventory, name, input.manifest.place.spread)],
-             .is_avoided = input.avoided.contains(name),
-             .lacks_secret = input.without_secrets.contains(name)});
-    const Footprint& recorded = input.occupancy.footprint(applicant.service);
-    for (const Placed& one : input.occupancy.placement(applicant.service))
-      if (const auto position = positions.find(one.host); position != positions.end())
-        candidates[position->second].recorded.add(recorded, 1);
+  void addCandidate(const PlaceInput& input, const HostName& name) {
+    if (!positions.try_emplace(name, candidates.size()).second) return;
+    candidates.push_back(
+        {.name = name,
+         .host = &input.occupancy.host(name),
+         .own = &by_host[name],
+         .on_label = &by_label[labelOf(input.inventory, name, input.manifest.place.spread)],
+         .is_avoided = input.avoided.contains(name),
+         .lacks_secret = input.without_secrets.contains(name)});
+    readRecorded(input.occupancy, candidates.back());
+  }
+
+  void readRecorded(const Occupancy& occupancy, PlaceCandidate& one) const {
+    one.recorded = {};
+    if (const int count = one.host->countOf(applicant.service); count > 0)
+      one.recorded.add(occupancy.footprint(applicant.service), count);
   }
 
   void findMedians(const Occupancy& occupancy) {
@@ -274,15 +305,28 @@ std::string HostChoice::explain() const {
                             : "it is the only host that fits");
 }
 
+std::vector<ServiceName> unwantedNeighbors(const Manifest& manifest, const Occupancy& occupancy) {
+  std::vector<ServiceName> all = manifest.place.apart;
+  for (const ServiceName& other : occupancy.avoidedBy(manifest.service))
+    if (!std::ranges::contains(all, other)) all.push_back(other);
+  return all;
+}
+
 HostChooser::HostChooser(PlaceInput input, const Placement& own)
+    : HostChooser(std::move(input), own, WithoutHosts()) {
+  for (const HostName& name : eligibleHosts(input_.inventory, input_.manifest)) consider(name);
+  if (table_->applicant.footprint.hasLimit()) table_->findMedians(input_.occupancy);
+}
+
+HostChooser::HostChooser(PlaceInput input, const Placement& own, WithoutHosts)
     : input_(std::move(input)),
       table_(std::make_unique<Table>(Table{{.service = input_.manifest.service,
                                             .inventory = &input_.inventory,
                                             .footprint = footprintOf(input_.manifest),
                                             .per_host = input_.manifest.place.per_host}})) {
+  table_->unwanted = unwantedNeighbors(input_.manifest, input_.occupancy);
+  table_->applicant.unwanted = table_->unwanted;
   table_->addRows(input_);
-  table_->addCandidates(input_);
-  if (table_->applicant.footprint.hasLimit()) table_->findMedians(input_.occupancy);
   for (const Placed& one : own) add(one.host);
 }
 
@@ -291,6 +335,16 @@ HostChooser::~HostChooser() = default;
 void HostChooser::count(const HostName& host, int change) {
   table_->by_host[host] += change;
   table_->by_label[labelOf(input_.inventory, host, input_.manifest.place.spread)] += change;
+}
+
+void HostChooser::consider(const HostName& host) { table_->addCandidate(input_, host); }
+
+void HostChooser::follow(const Move& move) {
+  remove(move.from);
+  add(move.to);
+  for (const HostName* host : {&move.from, &move.to})
+    if (const auto position = table_->positions.find(*host); position != table_->positions.end())
+      table_->readRecorded(input_.occupancy, table_->candidates[position->second]);
 }
 
 std::optional<HostChoice> HostChooser::chooseHost(const InstanceId& id) const {
@@ -341,11 +395,10 @@ bool HostChooser::hasRoom(const HostName& host) const {
   return one != nullptr && table_->hasRoom(*one);
 }
 
-bool HostChooser::hasMemory(const HostName& host) const {
+double HostChooser::excessAt(const HostName& host) const {
   const PlaceCandidate* one = table_->find(host);
   const PlaceApplicant& applicant = table_->applicant;
-  return one != nullptr && (applicant.footprint.memory == 0 ||
-                            !lacksMemory(*one, memoryWithApplicant(applicant, *one)));
+  return one == nullptr || applicant.footprint.memory == 0 ? 0 : relativeExcess(applicant, *one);
 }
 
 int HostChooser::countRoomyHosts(int enough) const {
@@ -355,12 +408,18 @@ int HostChooser::countRoomyHosts(int enough) const {
   return found;
 }
 
-std::pair<int, int> HostChooser::spreadAt(const HostName& host) const {
-  const auto label =
-      table_->by_label.find(labelOf(input_.inventory, host, input_.manifest.place.spread));
+Crowding HostChooser::crowdingAt(const HostName& host) const {
+  if (const PlaceCandidate* one = table_->find(host))
+    return {*one->on_label, *one->own, countUnwanted(table_->applicant, *one->host)};
   const auto own = table_->by_host.find(host);
-  return {label != table_->by_label.end() ? label->second : 0,
-          own != table_->by_host.end() ? own->second : 0};
+  return {countOnLabel(labelOf(input_.inventory, host, input_.manifest.place.spread)),
+          own != table_->by_host.end() ? own->second : 0,
+          countUnwanted(table_->applicant, input_.occupancy.host(host))};
+}
+
+int HostChooser::countOnLabel(const std::string& value) const {
+  const auto label = table_->by_label.find(value);
+  return label != table_->by_label.end() ? label->second : 0;
 }
 
 std::string HostChooser::explainExclusion(const HostName& host) const {
@@ -400,6 +459,8 @@ Result<Placing> placeAll(const PlaceInput& input, Placement previous) {
   HostChooser chooser(input, {});
   std::map<int, HostName> hosts;
   std::ranges::sort(previous);
+  if (input.manifest.isJob() && std::max(count, previous.size()) > 1)
+    std::erase_if(previous, [&](const Placed& one) { return one.instance.index >= input.count(); });
   for (const auto& [id, host] : previous)
     if (hosts.size() < count && id.index >= 0 && chooser.mayStay(host) &&
         hosts.emplace(id.index, host).second)

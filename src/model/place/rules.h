@@ -16,21 +16,24 @@
 //   8. the host of a saved or approved plan;
 //   9. a host that answers;
 //  10. a disk that is not full;
-//  11. total memory that covers one instance's limit;
-//  12. total memory that covers the limits of all its instances, with the new one;
+//  11. total memory that covers one instance's reservation;
+//  12. total memory that covers all reservations, with the new one, or else the smallest excess
+//      relative to that memory;
 //  13. the fewest instances of the service with the host's value of the `spread` label;
 //  14. the fewest instances of the service on the host;
-//  15. a disk that is not nearly full;
-//  16. the lowest reserved share, with the new instance;
-//  17. the fewest instances of all services;
-//  18. the order of the inventory.
-// Without a `count` every host gets its instances anyway, so only 8, 13, 14 and 18 apply.
+//  15. the fewest instances of services that it is to be `apart` from, by either manifest;
+//  16. a disk that is not nearly full;
+//  17. the lowest reserved share, with the new instance;
+//  18. the fewest instances of all services;
+//  19. the order of the inventory.
+// Without a `count` every host gets its instances anyway, so only 8, 13, 14 and 19 apply.
 //
-// Resources never exclude a host and never move an instance, because people overcommit limits on
-// purpose. Rules 15 and 16 follow the spread, so that replicas do not gather on one large host.
+// An instance reserves its `limits.reserve`, or else its `limits.memory`. Resources never exclude a
+// host, because people overcommit limits on purpose. Only shortages.h finds what a command must
+// refuse. Rules 16 and 17 follow the spread, so that replicas do not gather on one large host.
 //
-// The share is of memory if the service limits that, and otherwise of CPUs. A service without
-// limits skips rule 16: it raises no share, so all such services would choose the same host. In
+// The share is of memory if the service reserves that, and otherwise of CPUs. A service without
+// limits skips rule 17: it raises no share, so all such services would choose the same host. In
 // that rule, an instance without a limit counts as the median limit, and a host of unknown size as
 // the median size. For rules 11 and 12, an unknown size is large enough.
 #pragma once
@@ -63,6 +66,7 @@ enum class PlaceRule {
   kMemoryFits,
   kSpreadOverLabel,
   kSpreadOverHosts,
+  kApart,
   kDiskHasRoom,
   kLowestShare,
   kFewestInstances,
@@ -91,12 +95,27 @@ struct HostChoice {
   std::string explain() const;  // "goes to host2: that host has the fewest instances"
 };
 
+// The measures of rules 13 to 15 at one host. Less is better.
+struct Crowding {
+  int on_label = 0;
+  int on_host = 0;
+  int unwanted = 0;  // neighbors that `apart` names
+  friend auto operator<=>(const Crowding&, const Crowding&) = default;
+};
+
+// The services that this one is to be apart from, by its own manifest or by theirs.
+std::vector<ServiceName> unwantedNeighbors(const Manifest& manifest, const Occupancy& occupancy);
+
 // Applies the rules to one instance after another. The input's references must outlive it. It sees
 // later changes of the occupancy, except those to its own service and to hosts that were unknown.
 class HostChooser {
  public:
   // `own` has the instances of the service that stay where they are.
   HostChooser(PlaceInput input, const Placement& own);
+  // It knows only the hosts that consider() names, so its cost does not grow with the cluster.
+  // chooseHost() is not for such a chooser.
+  struct WithoutHosts {};
+  HostChooser(PlaceInput input, const Placement& own, WithoutHosts);
   HostChooser(const HostChooser&) = delete;
   HostChooser& operator=(const HostChooser&) = delete;
   ~HostChooser();
@@ -104,6 +123,10 @@ class HostChooser {
   // One instance of the service more, or fewer, on the host.
   void add(const HostName& host) { count(host, 1); }
   void remove(const HostName& host) { count(host, -1); }
+  // The host must be in the service's place.
+  void consider(const HostName& host);
+  // Call it after the same move in the occupancy.
+  void follow(const Move& move);
 
   // The best host for one more instance; nullopt if all are excluded.
   std::optional<HostChoice> chooseHost(const InstanceId& id) const;
@@ -113,12 +136,14 @@ class HostChooser {
   bool mayStay(const HostName& host) const;
   // Whether the host passes rules 9 to 12, so that it is no last resort.
   bool hasRoom(const HostName& host) const;
-  // Whether it passes rule 12.
-  bool hasMemory(const HostName& host) const;
+  // The measure of rule 12: 0 if the host's memory covers one more instance.
+  double excessAt(const HostName& host) const;
+  bool hasMemory(const HostName& host) const { return excessAt(host) == 0; }
   // How many hosts have room and are not excluded. It stops counting at `enough`.
   int countRoomyHosts(int enough) const;
-  // The measures of rules 13 and 14. Less is better.
-  std::pair<int, int> spreadAt(const HostName& host) const;
+  Crowding crowdingAt(const HostName& host) const;
+  // The instances of the service on hosts with this value of its `spread` label.
+  int countOnLabel(const std::string& value) const;
 
   // Why checkHost() refuses: "port 80 is taken by web".
   std::string explainExclusion(const HostName& host) const;
@@ -143,6 +168,7 @@ struct Placing {
 
 // All instances of a deploy. One stays where `previous` has it, whatever its index, while it may.
 // Of more than the count, those with the highest indexes go. A new one gets the lowest free index.
+// The shards of a job keep no index beyond the count, because each index stands for a part of work.
 // kBadInput if the hosts cannot hold them.
 [[nodiscard]] Result<Placing> placeAll(const PlaceInput& input, Placement previous = {});
 

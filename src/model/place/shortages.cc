@@ -100,9 +100,9 @@ std::string Shortage::explain(const ServiceName& service) const {
     return fmt::format("has {} CPU{}, but `limits.cpu` of {} is {:g}; {}", size / 1000,
                        size == 1000 ? "" : "s", service, static_cast<double>(reserved) / 1000,
                        advice);
-  return fmt::format(
-      "has {} of memory, but with {} its instances' `limits.memory` add up to {}; {}",
-      humanSize(size), service, humanSize(reserved), advice);
+  return fmt::format("has {} of memory, but with {} its instances' {} add up to {}; {}",
+                     humanSize(size), service, is_promised ? "reservations" : "`limits.memory`",
+                     humanSize(reserved), advice);
 }
 
 std::vector<Shortage> findShortages(const Occupancy& occupancy, const FootprintChange& change) {
@@ -117,7 +117,8 @@ std::vector<Shortage> findShortages(const Occupancy& occupancy, const FootprintC
     const uint64_t memory = host.reserved.memory + now.memory * count -
                             occupancy.footprint(change.service).memory * recorded[name];
     if (now.memory * count > before.memory * had[name] && size.memory > 0 && memory > size.memory)
-      shortages.push_back({Shortage::Kind::kMemory, name, size.memory, memory});
+      shortages.push_back(
+          {Shortage::Kind::kMemory, name, size.memory, memory, std::nullopt, now.is_promised});
     const uint64_t cpu = static_cast<uint64_t>(size.cpus) * 1000;
     if ((had[name] == 0 || now.cpu > before.cpu) && cpu > 0 && now.cpu > cpu)
       shortages.push_back({Shortage::Kind::kCpus, name, cpu, now.cpu});

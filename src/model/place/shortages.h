@@ -1,5 +1,5 @@
-// Finds the hosts that a change leaves short of memory, CPUs or disk. These are warnings: see
-// rules.h.
+// Finds the hosts that a change leaves short of memory, CPUs or disk. These are warnings,
+// unless the service has a written `limits.reserve`.
 #pragma once
 
 #include <optional>
@@ -30,6 +30,7 @@ struct Shortage {
   uint64_t size = 0;      // in the unit of a Footprint
   uint64_t reserved = 0;  // memory: the sum of the limits; CPUs: the service's limit
   std::optional<Move> relief{};
+  bool is_promised = false;  // memory: the service has a written `limits.reserve`
 
   std::string explain(const ServiceName& service) const;  // without the host's name
 };

@@ -152,6 +152,17 @@ ObserveStep observeReloaded(std::vector<InstanceId> ids, Millis observe) {
   return {std::move(ids), std::max(kLeastReloadWatch, observe), true};
 }
 
+// Instances with the same value of `spread` change one after another, so that a bad release harms
+// few zones. Later sorts are stable, and so come first.
+template <typename Item, typename HostOf>
+void sortBySpread(std::vector<Item>& items, const SpreadValues& spread, HostOf host_of) {
+  if (spread.empty()) return;
+  std::ranges::stable_sort(items, {}, [&](const Item& one) {
+    const auto value = spread.find(std::invoke(host_of, one));
+    return value == spread.end() ? std::string_view() : std::string_view(value->second);
+  });
+}
+
 class Planner {
  public:
   explicit Planner(const PlanInput& input) : input_(input), groups_(groupByPlace(input.observed)) {
@@ -170,6 +181,8 @@ class Planner {
     const bool serving = std::any_of(input_.observed.begin(), input_.observed.end(),
                                      [](const ObservedInstance& o) { return o.running; });
     const auto turn = [&](const Change& one) { return principal(groups_.at(one.target))->turn(); };
+    for (std::vector<Change>* changes : {&replacements_, &reloads_})
+      sortBySpread(*changes, input_.spread, [](const Change& one) { return one.target.host; });
     std::ranges::stable_sort(replacements_, {}, [&](const Change& one) {
       return principal(groups_.at(one.target))->turnAmong(input_.stateful);
     });
@@ -635,6 +648,7 @@ Plan planInBatches(const RestartInput& input,
       std::min(most, input.batch.sizeFor(*input.manifest, static_cast<size_t>(input.total),
                                          UpgradeOrder::kStopFirst));
   std::vector<ObservedInstance> instances = input.instances;
+  sortBySpread(instances, input.spread, &ObservedInstance::host);
   std::ranges::stable_sort(instances, {}, [&](const ObservedInstance& one) {
     return one.turnAmong(input.manifest->stateful);
   });

@@ -292,6 +292,7 @@ struct PlanInput {
   // If the config lists `peers`: the instances whose place is new to the others.
   std::set<InstanceId> joining{};
   std::vector<ObservedInstance> peers{};  // of a move: the instances that stay, compared
+  SpreadValues spread{};
 };
 
 // `upgrade.canary` first of all. Creates (all at once when nothing of the service runs, else batch
@@ -331,6 +332,7 @@ struct RestartInput {
   ServiceState before{};
   Batching batching{};
   BatchRule batch{};
+  SpreadValues spread{};
 };
 
 // By canary and batches as a roll-out, but never all that clients can go to at once; the old

@@ -138,6 +138,7 @@ List endpointList(const std::vector<Endpoint>& endpoints) {
                           {"address", endpoint.address},
                           {"port", portsObject(endpoint.ports)},
                           {"version", endpoint.version.str()},
+                          {"spread", endpoint.spread},
                           {"first", list.empty()},
                           {"last", list.size() + 1 == endpoints.size()}});
   }
@@ -384,6 +385,9 @@ TemplateContext buildSharedScope(const RenderInput& input) {
       {"vars", varsObject(sharedVars(input))},
       {"services", servicesObject(input)}};
   addPaths(input, scope);
+  // `scale` changes the number of a service's instances without a new rendering.
+  if (input.manifest->isJob())
+    (*scope["instance"].object())["count"] = std::to_string(input.manifest->place.count.value_or(1));
   if (!input.link_ports.empty()) scope["connect"] = linksObject(input);
   const Json facts = Json::parse(input.facts, nullptr, false);
   if (facts.contains("host")) scope["host"] = restoreVariables(facts.at("host"), {});

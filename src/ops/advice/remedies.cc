@@ -392,6 +392,7 @@ Remedies forLostHost(const ServiceFacts& facts, const HostName& host) {
   } else {
     StepParameters parameters{{"from", host.str()}};
     if (has_data) parameters["without_data"] = "true";
+    if (facts.manifest != nullptr && facts.manifest->isJob()) parameters["allow_degraded"] = "true";
     steps = {remedyByApi(facts, Aim::kRepair, label, "migrate", std::move(parameters))};
   }
   for (NextStep& step : steps) {
@@ -457,6 +458,22 @@ Remedies forBrokenNetwork(const InstanceId& instance) {
 Remedies forCrowding(const InstanceId& instance, const HostName& free_host) {
   return {serviceStep("Spread them", "migrate", {instance.service, instance.index},
                       {{"to", free_host.str()}})};
+}
+
+Remedies forImbalance() {
+  NextStep step = commandStep("Even out the hosts", "rebalance");
+  step.path = "cluster/rebalance";
+  return {step};
+}
+
+Remedies forLackOfRoom() {
+  NextStep step = commandStep("Even out the hosts", "rebalance");
+  step.do_first = "add a host, or lower a reservation";
+  return {step};
+}
+
+Remedies forStoppedRun(const InstanceId& shard) {
+  return {commandStep("Run it again", fmt::format("start {} --now", shard))};
 }
 
 Remedies forLayerDatabase(const ServiceFacts& facts, std::string lines) {

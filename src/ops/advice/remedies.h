@@ -79,6 +79,9 @@ Remedies forEmptyReplicaSet(const ServiceFacts& facts);
 Remedies forAbsentDisk(const ServiceFacts& facts, int index);
 Remedies forBrokenNetwork(const InstanceId& instance);
 Remedies forCrowding(const InstanceId& instance, const HostName& free_host);
+Remedies forImbalance();
+Remedies forLackOfRoom();
+Remedies forStoppedRun(const InstanceId& shard);
 // Advises a deploy that runs the due hooks of `version`, by default the running one. It leaves a
 // waiting canary as it is.
 Remedies forDueHooks(const ServiceFacts& facts, const Version& version = {});

@@ -219,6 +219,25 @@ Result<void> addRestore(Operation& operation, const WantedService& wanted, const
   return {};
 }
 
+// A host that is only cut off goes on running the job, and starts it again after a boot.
+Result<void> checkJobCanLeave(Operation& operation, const WantedService& wanted, const Move& move) {
+  if (!wanted.manifest().isJob() || wanted.manifest().isTask() || wanted.stateful ||
+      wanted.manifest().isGuest() || operation.inventory().findHost(move.from) == nullptr)
+    return {};
+  const auto host = operation.fleet.await(move.from);
+  if (host || host.error().code == Code::kCancelled) return {};
+  const std::string finding = fmt::format(
+      "{} cannot be reached, and may go on running {} until a master or 'clusterctl sync' reaches it",
+      move.from, move.id);
+  if (!operation.allows_degraded && !wanted.isRollback())
+    return fail(Code::kRefused,
+                "{} was not moved: {}; bring that host back, or pass --allow-degraded if the job "
+                "may run twice",
+                move.id, finding);
+  operation.warnOnce(move.id.text(), "may run twice: " + finding);
+  return {};
+}
+
 // Adds what follows from instances that change their host: a stopped one runs again if a move names
 // it, or if it leaves the host whose drain had stopped it. `--without-data` abandons unreachable
 // hosts, whose number it returns.
@@ -234,6 +253,7 @@ Result<size_t> addMoves(Operation& operation, const WantedService& wanted, const
       CCTL_TRY(const HostMark mark, readHostMark(operation.registers, move.from));
       if (std::ranges::count(mark.stopped, move.id) > 0) intent.released.insert(move.id.index);
     }
+    CCTL_CHECK(checkJobCanLeave(operation, wanted, move));
     if (!intent.stateful) continue;
     if (operation.inventory().findHost(move.from) == nullptr) {
       lost.insert(move.from);

@@ -14,6 +14,7 @@
 #include "ops/plan/handovers.h"
 #include "ops/plan/ownership.h"
 #include "ops/plan/targets.h"
+#include "ops/rendering/deployed.h"
 #include "ops/secrets/secret_values.h"
 #include "ops/state/supervision.h"
 
@@ -42,6 +43,12 @@ Result<Occupancy*> occupancyFor(Placer& p) {
   placements.insert(placed->begin(), placed->end());
   const Footprint own = footprintOf(p.wanted.manifest());
   Footprints footprints = readFootprints(p.operation, own.hasLimit());
+  if (own.is_promised) {  // a refusal must not rest on edits that are not deployed
+    Operation reader = p.operation;
+    CCTL_TRY(const ServiceMap* deployed, servicesAsDeployed(reader));
+    for (const auto& [service, manifest] : *deployed)
+      footprints[service].memory = footprintOf(manifest).memory;
+  }
   footprints[p.wanted.service] = own;
   for (const auto& [service, placement] : p.earlier)
     if (const Manifest* manifest = p.wanted.inventory->findService(service))
@@ -61,8 +68,14 @@ Footprint deployedFootprint(Placer& p, const Desired& desired) {
                            : p.operation.inventory().services.at(p.wanted.service));
 }
 
+// A shortage blocks no command that repairs the cluster or empties a host.
+bool mustFitReservations(const WantedService& wanted) {
+  if (wanted.isRollback() || wanted.restore) return false;
+  return !wanted.isMove() || wanted.isAddition() || wanted.action == "migrate";
+}
+
 // `after` has all instances of the service.
-Result<void> warnOfShortages(Placer& p, const Desired& desired, const Placement& after) {
+Result<void> checkShortages(Placer& p, const Desired& desired, const Placement& after) {
   const Manifest& manifest = p.wanted.manifest();
   const FootprintChange change{.service = p.wanted.service,
                                .before = placementOf(p.wanted.service, desired),
@@ -78,6 +91,8 @@ Result<void> warnOfShortages(Placer& p, const Desired& desired, const Placement&
   CCTL_TRY(Occupancy * occupancy, change.footprint.hasLimit() ? occupancyFor(p) : &disks);
   measureHosts(p.operation, hosts, *occupancy);
   std::vector<Shortage> shortages = findShortages(*occupancy, change);
+  if (mustFitReservations(p.wanted))
+    CCTL_CHECK(checkReservations(p.operation, p.wanted.service, shortages));
   if (!shortages.empty() && change.footprint.hasLimit() && !p.wanted.isMove()) {
     measureHosts(p.operation, allHosts(p.operation.inventory()), *occupancy);
     addReliefs(*p.wanted.inventory, *occupancy, change, shortages);
@@ -193,17 +208,18 @@ Result<void> returnToData(Placer& p, std::set<HostName> given_up, NewPlacement& 
   return {};
 }
 
-// `usual` is what placeAll() has made of the instances. A service that is stateful or lists its
-// `peers` keeps that, and loses its highest indexes.
+// `usual` is what placeAll() has made of the instances. A job, and a service that is stateful or
+// lists its `peers`, keeps that, and loses its highest indexes.
 Result<Placement> withoutSurplus(Placer& p, const Desired& desired, const NewPlacement& usual) {
   const Manifest& manifest = p.wanted.manifest();
   const Inventory& inventory = *p.wanted.inventory;
   if (!manifest.place.count || usual.after.size() >= usual.before.size() || p.wanted.stateful ||
-      usesPeers(manifest, inventory.templates))
+      manifest.isJob() || usesPeers(manifest, inventory.templates))
     return usual.before;
   CCTL_TRY(Snapshot snapshot, observeService(p.operation, p.wanted.service));
   snapshot.desired = desired;
   SurplusRules rules{manifest, usual.after.size(), inventory.services};
+  rules.spread = spreadValuesOf(inventory, manifest, usual.before);
   const std::vector<HostName> eligible = eligibleHosts(inventory, manifest);
   for (const auto& [id, host] : usual.before)
     if (std::ranges::count(eligible, host) == 0) rules.must_leave.insert(id.index);
@@ -269,10 +285,15 @@ Result<NewPlacement> observePlacement(Operation& operation, const WantedService&
         "because {2}; run 'clusterctl scale {0} --reset' first, or change `place.count` too",
         wanted.service, *placer.scaled, why);
   CCTL_TRY(NewPlacement placement, placeInstancesOf(placer, desired));
-  if (wanted.goal == Goal::kRollOut)
-    CCTL_CHECK(warnOfShortages(
-        placer, desired,
-        wanted.isMove() ? withMoved(placement.before, placement.after) : placement.after));
+  if (wanted.goal != Goal::kRollOut) return placement;
+  const Placement whole =
+      wanted.isMove() ? withMoved(placement.before, placement.after) : placement.after;
+  CCTL_CHECK(checkShortages(placer, desired, whole));
+  // `rebalance` may need several rollouts for one service.
+  if (wanted.action != "rebalance" &&
+      (whole != placement.before ||
+       specDigest(*wanted.inventory, wanted.manifest(), wanted.version) != desired.spec_digest))
+    CCTL_CHECK(warnOfUnmetRules(operation, *wanted.inventory, wanted.manifest(), whole, earlier));
   return placement;
 }
 

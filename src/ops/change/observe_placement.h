@@ -10,7 +10,7 @@ struct NewPlacement {
   Placement after;   // of a move: only the instances that move
 };
 // `earlier` has the services that the same command rolls out before this one. It warns of hosts
-// that the change overcommits.
+// that the change overcommits, or refuses that for a written `limits.reserve`.
 [[nodiscard]] Result<NewPlacement> observePlacement(Operation& operation,
                                                     const WantedService& wanted,
                                                     const Desired& desired,

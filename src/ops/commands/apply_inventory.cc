@@ -6,6 +6,7 @@
 #include "ops/change/decide.h"
 #include "ops/change/decide_tasks.h"
 #include "ops/change/observe.h"
+#include "ops/change/zone_forecast.h"
 #include "ops/checkout/inventory_commit.h"
 #include "ops/commands/plan_snapshot.h"
 #include "ops/effects/host_settings.h"
@@ -33,6 +34,7 @@ Result<Draft> makeDraft(Operation& live, const ApplyRequest& request) {
   draft.proposal = decide(draft.wanted, draft.seen);
   CCTL_CHECK(acceptProposal(live, draft.proposal, Severity::kInvalid));
   if (!request.service) warnOfLostSignOff(live);
+  CCTL_CHECK(warnOfZoneLosses(observer, draft.wanted, draft.seen));
 
   CCTL_TRY(draft.proposal.drained, readDrained(observer.registers));
   const std::set<HostName> viewing = live.inventory().hostsWithViews();

@@ -15,6 +15,14 @@
 namespace cctl::ops {
 namespace {
 
+// Such a job would refuse its move, and must not keep the other services on the host.
+bool mayRunOnUnreachable(Operation& operation, const DrainRequest& request,
+                         const Manifest& manifest) {
+  return manifest.isJob() && !manifest.isTask() && !manifest.stateful && !manifest.isGuest() &&
+         manifest.place.count && request.skip_unreachable && !operation.allows_degraded &&
+         !operation.fleet.await(request.host);
+}
+
 // An interrupted drain may have noted an instance in `mark` without stopping it.
 void chooseMoves(Operation& operation, const DrainRequest& request, const HostMark& mark,
                  Occupancy& occupancy, const Manifest& manifest, const Desired& desired,
@@ -32,6 +40,12 @@ void chooseMoves(Operation& operation, const DrainRequest& request, const HostMa
       outcome.held.push_back(id);
     else if (request.keep_data && manifest.stateful)
       outcome.stuck.push_back({id, fmt::format("{} stays with its data", id)});
+    else if (mayRunOnUnreachable(operation, request, manifest))
+      outcome.failures.push_back(
+          {id, host,
+           fmt::format("not moved: {} cannot be reached, and may go on running the job; pass "
+                       "--allow-degraded if it may run twice",
+                       host)});
     else if (const Result<Move> move =
                  planMove(operation, occupancy, manifest, desired, {id, host}))
       moves.moves.push_back(*move);
@@ -46,6 +60,7 @@ Result<void> chooseAll(Operation& operation, const DrainRequest& request, const 
   CCTL_TRY(const AllDesired all, readAllDesired(operation.registers));
   CCTL_TRY(Occupancy occupancy, occupancyForMoves(operation, all));
   CCTL_CHECK(markUnreachable(operation, occupancy));
+  for (const HostName& host : request.leaving) occupancy.conditionOf(host).is_drained = true;
   const auto is_there = [&](const ServiceName& service) {
     return std::ranges::count(occupancy.placement(service), request.host, &Placed::host) > 0;
   };
@@ -182,6 +197,7 @@ Error unmark(Operation& operation, const HostName& host, const Error& why, Drain
 
 Result<DrainOutcome> drain(Operation& operation, const DrainRequest& request) {
   const MoveSettings settings{request, "drain", false, true};
+  operation.vacates_hosts = true;
   operation.fleet.begin(allHosts(operation.inventory()), Need::kPlaced);
   CCTL_TRY(const auto lease, lockHost(operation, request.host, settings));
   CCTL_TRY(const HostMark before, readHostMark(operation.registers, request.host));

@@ -1,5 +1,7 @@
-// `start JOB --now`: one run of a job, beside its schedule.
+// `start JOB --now`: one run of each shard of a job, beside its schedule.
 #pragma once
+
+#include <functional>
 
 #include "ops/core/operation.h"
 #include "protocol/instances.h"
@@ -12,8 +14,16 @@ struct JobRunOutcome {
   std::vector<std::string> output{};  // its last lines, with secrets masked
 };
 
-// Blocks until the run has ended. It takes no lock, and the run goes on if this is interrupted.
-// kRefused if the job is stopped, is being moved, or has a run in progress.
-[[nodiscard]] Result<JobRunOutcome> runJobNow(Operation& operation, const Placed& where);
+struct JobRunsRequest {
+  Placement shards;
+  std::vector<std::string> arguments{};  // are appended to the job's own
+  std::function<void(const Placed&, const std::string& line)> on_line{};  // while it runs
+};
+
+// Starts the shards together, and blocks until all runs have ended. It takes no lock, and the runs
+// go on if this is interrupted. A shard that cannot start, or whose host is lost, counts as failed.
+// An error if none has started: kRefused if it is stopped, is being moved, or has a run in progress.
+[[nodiscard]] Result<std::vector<JobRunOutcome>> runJobNow(Operation& operation,
+                                                           const JobRunsRequest& request);
 
 }  // namespace cctl::ops

@@ -28,6 +28,7 @@ struct DrainRequest : ChangeOptions {
   HostName host{};
   OnStuck on_stuck = OnStuck::kRefuse;
   bool keep_data = false;  // stateful instances count as stuck
+  std::set<HostName> leaving{};  // the command drains these too, so they get no instance
 };
 
 struct Stuck {
@@ -52,6 +53,7 @@ struct UndrainRequest : ChangeOptions {
   HostName host{};
   bool back = false;  // returns what a drain or failover moved, and more for a better spread
   bool keep_data = false;  // but no stateful ones
+  std::vector<HostName> later{};  // the command opens these next, and leaves their instances to them
 };
 
 struct UndrainOutcome : ChangeOutcome {

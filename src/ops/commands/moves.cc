@@ -134,7 +134,8 @@ std::optional<Error> errorOfMoves(const ServiceMoves& moves) {
 Task taskOfMoves(const WantedService& wanted, const ServiceMoves& moves) {
   Task task{.services = {moves.service}, .runs_alone = wanted.stateful};
   for (const Move& move : moves.moves) {
-    ++task.starts[move.to];
+    // A job starts no process, and its wait for a run must not hold up other services.
+    if (!wanted.manifest().isJob()) ++task.starts[move.to];
     task.claimFixedPorts(move.from, wanted.manifest());
     task.claimFixedPorts(move.to, wanted.manifest());
   }
@@ -281,6 +282,12 @@ Result<void> carryOutMoves(Operation& operation, const MoveSettings& settings,
                            MigrateOutcome& outcome) {
   const Timer timer(operation.runtime());
   CCTL_CHECK(splitByTarget(operation, outcome.services));
+  operation.vacates_hosts = true;
+  // Whatever must follow a job would wait for its run too.
+  std::ranges::stable_partition(outcome.services, [&](const ServiceMoves& one) {
+    const Manifest* manifest = operation.inventory().findService(one.service);
+    return manifest == nullptr || !manifest->isJob();
+  });
   std::vector<WantedService> wanted;
   for (const ServiceMoves& moves : outcome.services) {
     CCTL_TRY(wanted.emplace_back(), resolveMoves(operation, settings, moves));

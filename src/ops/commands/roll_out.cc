@@ -4,6 +4,7 @@
 #include "ops/change/carry_out.h"
 #include "ops/change/decide.h"
 #include "ops/change/observe.h"
+#include "ops/change/zone_forecast.h"
 #include "ops/ingress/ingress_rules.h"
 #include "ops/ingress/ingress_steps.h"
 #include "ops/ingress/page_visits.h"
@@ -31,6 +32,8 @@ Result<DeployOutcomes> predictOutcomes(Operation& operation, const Wanted& wante
   CCTL_CHECK(acceptProposal(operation, proposal));
   if (options.takes_over.empty())
     CCTL_CHECK(checkUnlocked(operation, wanted.scope, options.lock_wait));
+  if (!wanted.services.front().isMove() || wanted.services.front().isAddition())
+    CCTL_CHECK(warnOfZoneLosses(operation, wanted, seen));
   DeployOutcomes outcomes;
   for (const ServicePlan& plan : proposal.services) {
     const SeenService& own = seen.services.at(plan.service);

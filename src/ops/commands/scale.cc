@@ -12,6 +12,7 @@
 #include "ops/engine/predictions.h"
 #include "ops/engine/reconcile.h"
 #include "ops/placement/host_sizes.h"
+#include "ops/placement/occupancy.h"
 #include "ops/placement/scaling.h"
 #include "ops/plan/ownership.h"
 #include "ops/plan/pre_stops.h"
@@ -163,9 +164,10 @@ Result<Planned> planShrinking(Operation& operation, const ScaleRequest& request,
                 .setting = resizing.deployed,
                 .kind = PlanKind::kShrink,
                 .waivers = {.skip_unreachable = request.skip_unreachable}};
-  CCTL_TRY(intent.instances,
-           chooseSurplus(snapshot, {resizing.manifest(),
-                                    static_cast<size_t>(resizing.outcome.count), *clients}));
+  const Placement before = placementOf(request.service, snapshot.desired);
+  SurplusRules rules{resizing.manifest(), static_cast<size_t>(resizing.outcome.count), *clients};
+  rules.spread = spreadValuesOf(operation.inventory(), resizing.manifest(), before);
+  CCTL_TRY(intent.instances, chooseSurplus(snapshot, rules));
   for (const Placed& one : intent.instances)
     if (openChangeOf(snapshot.desired).isCanary(one.instance.index))
       return fail(
@@ -174,10 +176,10 @@ Result<Planned> planShrinking(Operation& operation, const ScaleRequest& request,
   CCTL_CHECK(checkMaySpare(snapshot, resizing.manifest(),
                            dipOf(instancesOf(intent.instances), findServing(snapshot), "removing"),
                            true, operation.allows_degraded));
-  const Placement before = placementOf(request.service, snapshot.desired);
-  if (const std::string text = crowdingAfter(before, instancesNotIn(before, intent.instances));
-      !text.empty())
+  const Placement after = instancesNotIn(before, intent.instances);
+  if (const std::string text = crowdingAfter(before, after); !text.empty())
     operation.warnOnce(request.service.str(), text);
+  CCTL_CHECK(warnOfUnmetRules(operation, *resizing.deployed.inventory, resizing.manifest(), after));
   for (const auto& [id, host] : intent.instances) {
     if (snapshot.hosts.contains(host)) continue;
     intent.skipped.push_back(host);

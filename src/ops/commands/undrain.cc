@@ -115,7 +115,18 @@ Result<void> findMovesBack(Operation& operation, const UndrainRequest& request,
   const Inventory& inventory = operation.inventory();
   CCTL_TRY(const AllDesired all, readAllDesired(operation.registers));
   CCTL_TRY(Occupancy occupancy, occupancyForMoves(operation, all));
-  measureHosts(operation, {host}, occupancy);
+  std::set<HostName> compared{host};
+  for (const InstanceId& id : mark.moved)
+    for (const Placed& one : occupancy.placement(id.service))
+      if (one.instance == id && occupancy.footprint(id.service).memory > 0 &&
+          inventory.findHost(one.host) != nullptr)
+        compared.insert(one.host);
+  measureHosts(operation, {compared.begin(), compared.end()}, occupancy);
+  std::set<ServiceName> awaited;  // by the hosts that follow
+  for (const HostName& later : request.later) {
+    CCTL_TRY(const HostMark theirs, readHostMark(operation.registers, later));
+    for (const InstanceId& id : theirs.moved) awaited.insert(id.service);
+  }
   occupancy.conditionOf(host).is_drained = false;  // in a dry run, it still is
   occupancy.conditionOf(host).is_silent = false;   // the first move reports that
   for (const ServiceName& service : startOrder(inventory.services)) {
@@ -125,6 +136,8 @@ Result<void> findMovesBack(Operation& operation, const UndrainRequest& request,
     rules.staying.merge(stoppedIndexes(all.at(service)));
     for (const InstanceId& id : mark.moved)
       if (id.service == service) rules.returning.insert(id.index);
+    for (const auto& [index, place] : all.at(service).placement)
+      if (awaited.contains(service) && !rules.returning.contains(index)) rules.staying.insert(index);
     const Manifest& manifest = inventory.services.at(service);
     auto moves = movesTowards({.inventory = inventory,
                                .manifest = manifest,

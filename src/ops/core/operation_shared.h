@@ -94,6 +94,9 @@ struct OperationShared {
   std::function<bool(const std::string& question)> confirm_sign_off{};
   // In a master: called once a transaction has its locks. An error ends it before any change.
   std::function<Result<void>()> on_locked{};
+  bool allows_overcommit = false;    // it may exceed a host's memory with a `limits.reserve`
+  bool vacates_hosts = false;        // it moves or drains, and so waits longer for the run of a job
+  std::optional<Millis> run_wait{};  // the operator's limit for that wait
 
   // What any copy learns, all of them know.
   std::shared_ptr<ReportedOnce> reported = std::make_shared<ReportedOnce>();

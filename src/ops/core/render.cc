@@ -9,6 +9,7 @@
 #include "model/config/spec.h"
 #include "model/core/host_paths.h"
 #include "model/core/secrets.h"
+#include "model/place/placement.h"
 #include "model/render/links.h"
 #include "model/render/repository.h"
 #include "model/render/secret_uses.h"
@@ -99,6 +100,7 @@ void encodeManifest(const Inventory& inventory, const Manifest& manifest,
   spec.log_mode = manifest.logs.mode;
   if (const auto& schedule = manifest.schedule)
     spec.schedule = protocol::JobSchedule{schedule->cron, schedule->timezone, schedule->timeout};
+  if (manifest.schedule) spec.job_retries = manifest.schedule->retries;
   spec.shared = manifest.shared;
   spec.no_release = !manifest.has_release;
   spec.stateful = manifest.stateful;
@@ -311,6 +313,9 @@ static Result<OneOffRendering> renderWithHooks(const HostConnection& host,
   spec.user = accountOn(host, *input.inventory, *input.manifest);
   encodeManifest(*input.inventory, *input.manifest, spec);
   encodeCommands(*input.manifest, rendered, spec);
+  for (const ServiceLink& link : input.manifest->links)
+    if (!link.prefer.empty())
+      spec.link_zones[link.name] = labelOf(*input.inventory, host.name, link.prefer);
   allowLowPorts(*input.manifest, spec);
   if (input.manifest->hasPrivateNetwork() && !spec.ports.empty())
     spec.container->address = host.published_address;

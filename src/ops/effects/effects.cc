@@ -78,6 +78,17 @@ Result<protocol::StartReply> Effects::start(const Placed& where, int generation,
   return sendSlow<protocol::StartReply>(operation_.fleet, where.host, request, cancel, guard);
 }
 
+Result<protocol::StartReply> Effects::startMovedJob(const Placed& where, int generation,
+                                                    const protocol::JobStatus& before) const {
+  const protocol::StartRequest request{.instance = operation_.ref(where.instance),
+                                       .generation = generation,
+                                       .caller = caller(),
+                                       .in_handover = true,
+                                       .last_run = before.last_run,
+                                       .missed_run = before.missed_run};
+  return sendSlow<protocol::StartReply>(operation_.fleet, where.host, request, operation_.cancel);
+}
+
 Result<protocol::StartReply> Effects::restart(const Placed& where,
                                               const protocol::GenerationSpec* files,
                                               const CancelToken* cancel) const {
@@ -100,11 +111,13 @@ Result<protocol::StopReply> Effects::stop(const Placed& where, int generation, i
                                        reportSlowStop(operation_, where));
 }
 
-Result<protocol::StopReply> Effects::stopAfterRun(const Placed& where, int generation) const {
+Result<protocol::StopReply> Effects::stopAfterRun(const Placed& where, int generation,
+                                                  bool in_handover) const {
   const protocol::StopRequest request{.instance = operation_.ref(where.instance),
                                       .generation = generation,
                                       .hold = false,
                                       .caller = caller(),
+                                      .in_handover = in_handover,
                                       .after_run = true};
   return sendSlow<protocol::StopReply>(operation_.fleet, where.host, request, nullptr);
 }

@@ -56,6 +56,9 @@ class Effects {
                                                    const CancelToken* cancel = nullptr,
                                                    bool in_handover = false,
                                                    const Guard& guard = {}) const;
+  // Starts a job in a handover, with the results that it had on its former host.
+  [[nodiscard]] Result<protocol::StartReply> startMovedJob(const Placed& where, int generation,
+                                                           const protocol::JobStatus& before) const;
   // With `files`, the instance is reconfigured in the same request.
   [[nodiscard]] Result<protocol::StartReply> restart(
       const Placed& where, const protocol::GenerationSpec* files = nullptr,
@@ -66,7 +69,8 @@ class Effects {
   [[nodiscard]] Result<protocol::StopReply> stop(const Placed& where, int generation,
                                                  int back_to = 0, bool in_handover = false) const;
   // The same for a job, whose run goes on to its end.
-  [[nodiscard]] Result<protocol::StopReply> stopAfterRun(const Placed& where, int generation) const;
+  [[nodiscard]] Result<protocol::StopReply> stopAfterRun(const Placed& where, int generation,
+                                                         bool in_handover = false) const;
   // Stops all generations until the next start, also across boots. `by` names another operator
   // whose stop this repeats.
   [[nodiscard]] Result<protocol::StopReply> hold(const Placed& where,

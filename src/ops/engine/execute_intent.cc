@@ -360,7 +360,7 @@ Result<Planned> planIntent(Operation& operation, Intent intent,
     leaveOutFullHosts(operation, planned);
   for (const DisturbedWork& work : findDisturbedWork(planned.snapshot.generations(), planned.plan))
     operation.warnOnce(work.where.instance.text(),
-                       disturbanceText(work, planned.intent.manifest()));
+                       disturbanceText(work, planned.intent.manifest(), operation));
   if (!planned.plan.uninformed.empty())
     operation.warnOnce(
         planned.intent.service().str(),

@@ -56,12 +56,26 @@ Result<void> publishEntries(const Execution& run, std::vector<Endpoint> entries,
   return announce(run, why, &change, is_temporary);
 }
 
+Endpoint withSpreadValue(const Execution& run, Endpoint endpoint) {
+  endpoint.spread = labelOf(run.operation.inventory(), endpoint.host, run.manifest().place.spread);
+  return endpoint;
+}
+
+// A repair makes its entries from what the hosts report, and they know no labels.
+std::vector<Endpoint> withSpreadValues(const Execution& run, std::vector<Endpoint> endpoints,
+                                       const std::vector<InstanceId>& repaired) {
+  for (Endpoint& one : endpoints)
+    if (one.spread.empty() && std::ranges::contains(repaired, one.instance))
+      one = withSpreadValue(run, one);
+  return endpoints;
+}
+
 Result<Endpoint> endpointOf(const Execution& run, const InstanceId& id, const Running& running) {
   CCTL_TRY(const HostConnection* host, run.operation.fleet.await(running.host));
   const std::string& address =
       running.bound_address.empty() ? host->published_address : running.bound_address;
-  return readyEndpoint({id, running.host}, address, running.version, running.ports,
-                       running.primary_probe);
+  return withSpreadValue(run, readyEndpoint({id, running.host}, address, running.version,
+                                            running.ports, running.primary_probe));
 }
 
 // Of those that were started. A job has none.
@@ -274,11 +288,13 @@ StepResult perform(const Execution& run, const CommitMoveStep& step, const Progr
 }
 
 StepResult perform(const Execution& run, const RecordStep& step, const Progress& /*progress*/) {
-  return {.error = errorOf(run.effects.changeEndpoints(step.items, step.entries))};
+  return {.error = errorOf(run.effects.changeEndpoints(
+              step.items, withSpreadValues(run, step.entries, step.items)))};
 }
 
 StepResult perform(const Execution& run, const SwapStep& step, const Progress& /*progress*/) {
-  const Result<bool> swapped = run.effects.swapEndpoints(step.list);
+  const Result<bool> swapped = run.effects.swapEndpoints(
+      {step.list.revision, withSpreadValues(run, step.list.endpoints, step.items)});
   return {.results = {.has_swapped = swapped.value_or(false)}, .error = errorOf(swapped)};
 }
 

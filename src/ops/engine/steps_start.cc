@@ -59,6 +59,9 @@ Result<protocol::StartReply> startNew(const Execution& run, const Placed& where,
   attempt.running = {where.host, allocated.generation, run.setting.version,   allocated.ports,
                      0,          allocated.current,    run.manifest().isJob()};
   attempt.running->primary_probe = run.manifest().primary_probe;
+  if (in_handover && run.manifest().isJob())
+    return run.effects.startMovedJob(where, allocated.generation,
+                                     runsBeforeMove(run, where.instance));
   CCTL_TRY(const HostConnection* host, run.operation.fleet.await(where.host));
   PortWatch ports(
       run.operation, run.manifest(),

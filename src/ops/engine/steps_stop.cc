@@ -80,7 +80,8 @@ StepResult perform(const Execution& run, const MarkStep& step, const Progress& /
 
 // A generation on a lost host is an orphan, which is removed when the host returns.
 StepResult perform(const Execution& run, const StopStep& step, const Progress& progress) {
-  if (!step.after_runs && !awaitJobRuns(run, step.items).empty() && run.operation.isCancelled())
+  if (!step.after_runs && !awaitJobRuns(run, step.items, step.in_handover).empty() &&
+      run.operation.isCancelled())
     return {.error = Error{Code::kCancelled, "interrupted"}};
   const auto replies = forEachOf<protocol::StopReply>(
       run.operation.fleet, step.items,

@@ -1,12 +1,14 @@
 #include "ops/engine/sync_services.h"
 
 #include <algorithm>
+#include <ranges>
 
 #include "ops/advice/remedies.h"
 #include "ops/core/contacts.h"
 #include "ops/core/observe.h"
 #include "ops/core/operation.h"
 #include "ops/engine/dependants.h"
+#include "ops/engine/spread_values.h"
 #include "ops/rendering/deployed.h"
 #include "ops/state/supervision.h"
 
@@ -172,6 +174,11 @@ void reconcileDetails(Operation& operation, const std::vector<HostConnection*>& 
                                         (deployed ? ingress.error() : deployed.error()).message);
   const ServiceMap& services = **deployed;
   const auto candidates = is_sync ? namesOf(hosts) : std::vector<HostName>();
+  std::set<ServiceName> spread = servicesInPreferringLinks(services, changed.services);
+  if (extent == Extent::kSync) spread.insert_range(std::views::keys(services));
+  if (const auto repaired = repairSpreadValues(operation, services, spread, namesOf(hosts));
+      !repaired)
+    operation.events.warning("", "endpoints may have outdated zones: " + repaired.error().message);
   std::set<ServiceName> affected = changed.services;
   for (const ServiceName& service : changed.services)
     for (const ServiceName& dependent : allDependants(services, service))

@@ -35,5 +35,13 @@ Occupancy occupancyOf(const Footprints& footprints, const Placements& placements
 void reportChoice(const Operation& operation, const HostChoice& choice);
 void reportShortages(const Operation& operation, const ServiceName& service,
                      const std::vector<Shortage>& shortages);
+// kRefused if one of them exceeds a written `limits.reserve`, unless the operator allows that.
+[[nodiscard]] Result<void> checkReservations(const Operation& operation, const ServiceName& service,
+                                             const std::vector<Shortage>& shortages);
+// Warns if the service's `spread` or `apart` is unmet once it has this placement. `earlier` has the
+// services that the same command places before it.
+[[nodiscard]] Result<void> warnOfUnmetRules(Operation& operation, const Inventory& inventory,
+                                            const Manifest& manifest, const Placement& placement,
+                                            const Placements& earlier = {});
 
 }  // namespace cctl::ops

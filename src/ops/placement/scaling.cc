@@ -1,6 +1,7 @@
 #include "ops/placement/scaling.h"
 
 #include <algorithm>
+#include <tuple>
 
 #include "base/text.h"
 #include "model/config/limits.h"
@@ -36,6 +37,19 @@ int uselessnessOf(const Standing& standing) {
   return standing.serves() ? 0 : 2;
 }
 
+struct RemovalCandidate {
+  Placed placed;
+  std::tuple<bool, bool, bool, int> own_rank;
+  int* on_value;  // the instances that remain with its value of `spread`
+  int* on_host;
+  bool is_preferred;
+
+  // The highest goes first.
+  auto rank() const {
+    return std::tuple(own_rank, *on_value, *on_host, is_preferred, placed.instance.index);
+  }
+};
+
 }  // namespace
 
 std::optional<Scale> scaleFor(const Desired& desired, const Manifest& manifest) {
@@ -65,17 +79,32 @@ std::string whyNotScalable(const Inventory& inventory, const Manifest& manifest,
 }
 
 Result<Placement> chooseSurplus(const Snapshot& snapshot, const SurplusRules& rules) {
-  Placement surplus = placementOf(snapshot.service, snapshot.desired);
   const std::map<int, std::string> named = findNamedIndexes(rules);
   const OpenChange open = openChangeOf(snapshot.desired);
-  std::ranges::stable_sort(surplus, {}, [&](const Placed& one) {
+  std::map<std::string, int> on_value;
+  std::map<HostName, int> on_host;
+  std::vector<RemovalCandidate> candidates;
+  for (const Placed& one : placementOf(snapshot.service, snapshot.desired)) {
     const int index = one.instance.index;
-    return std::tuple(!named.contains(index), !open.isCanary(index),
-                      rules.must_leave.contains(index), uselessnessOf(standingOf(snapshot, one)),
-                      rules.preferred.contains(index));
-  });
-  surplus.erase(surplus.begin(), surplus.begin() + static_cast<std::ptrdiff_t>(
-                                                       std::min(rules.count, surplus.size())));
+    const auto value = rules.spread.find(one.host);
+    const bool is_spread = value != rules.spread.end();
+    // Without `spread`, all instances share both counters, which then decide nothing.
+    candidates.push_back({one,
+                          {!named.contains(index), !open.isCanary(index),
+                           rules.must_leave.contains(index), uselessnessOf(standingOf(snapshot, one))},
+                          &++on_value[is_spread ? value->second : ""],
+                          &++on_host[is_spread ? one.host : HostName()],
+                          rules.preferred.contains(index)});
+  }
+  Placement surplus;
+  while (candidates.size() > rules.count) {
+    const auto next = std::ranges::max_element(candidates, {}, &RemovalCandidate::rank);
+    --*next->on_value;
+    --*next->on_host;
+    surplus.push_back(next->placed);
+    std::swap(*next, candidates.back());
+    candidates.pop_back();
+  }
   std::ranges::sort(surplus);
   for (const auto& [id, host] : surplus)
     if (named.contains(id.index))

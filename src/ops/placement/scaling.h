@@ -23,10 +23,12 @@ struct SurplusRules {
   const ServiceMap& clients;   // an instance that one of their links names stays
   std::set<int> must_leave{};  // their hosts are no longer in the `place`
   std::set<int> preferred{};   // go first among equals; otherwise the highest do
+  SpreadValues spread{};
 };
 // The one choice of the instances that a lower count removes: those whose host has not answered,
-// then stopped or broken ones, then drained ones, and last those that serve. A waiting canary comes
-// after all others. An index that `vars_for` or a link names never goes; kRefused if it had to.
+// then stopped or broken ones, then drained ones, and last those that serve. Of equals, those of
+// the fullest value of `spread` go first. A waiting canary comes after all others.
+// An index that `vars_for` or a link names never goes; kRefused if it had to.
 [[nodiscard]] Result<Placement> chooseSurplus(const Snapshot& snapshot, const SurplusRules& rules);
 
 // A warning if some host is left with several instances while another loses its last; else empty.

@@ -72,6 +72,8 @@ RestartInput restartInputOf(const Snapshot& snapshot, const Intent& intent,
                      .before = stateBefore(snapshot, intent),
                      .batching = batching,
                      .batch = batchRuleOf(intent)};
+  if (const Inventory* inventory = intent.setting.inventory)
+    input.spread = spreadValuesOf(*inventory, intent.manifest(), selected);
   for (const auto& [id, host] : selected) {
     const protocol::InstanceStatus* status = snapshot.current(host, id.index);
     ObservedInstance& one =
@@ -237,6 +239,8 @@ PlanInput planInputOf(const Snapshot& snapshot, const Intent& intent) {
     for (const auto& [id, host] : input.placement)
       if (!isPlacedOn(snapshot.desired, id.index, host)) input.joining.insert(id);
   input.peers = snapshot.peers;
+  if (const Inventory* inventory = intent.setting.inventory)
+    input.spread = spreadValuesOf(*inventory, intent.manifest(), input.placement);
   input.canary_only = intent.canary_only;
   if (input.canary_only && !intent.force && !snapshot.desired.rolling_to.empty())
     for (const ObservedInstance& one : snapshot.compared)
@@ -353,6 +357,9 @@ EndpointStages predictEndpoints(const Planned& planned) {
         readyEndpoint(one, snapshot.hosts.at(one.host).address, intent.setting.version, ports,
                       intent.manifest().primary_probe);
   }
+  if (const Inventory* inventory = intent.setting.inventory)
+    for (auto& [id, endpoint] : fresh)
+      endpoint.spread = labelOf(*inventory, endpoint.host, intent.manifest().place.spread);
   Plan whole = planOf({PublishStep{withoutDrained(snapshot, instancesOf(plan.kept_running))}});
   whole.waves.insert(whole.waves.end(), plan.waves.begin(), plan.waves.end());
   std::vector<Endpoint> before = snapshot.published;

@@ -104,10 +104,13 @@ HostExam examine(HostPool& fleet, const HostName& host, const std::vector<HostNa
   if (exam.error) return exam;
   askRoom(**connection, exam, cancel);
   auto report = probeHostStatus(**connection, "", cancel);
-  if (report)
+  if (report) {
     exam.instances = std::move(report->instances);
-  else
+    exam.memory_total = report->status.memory_total;
+    exam.cpus = report->status.cpus;
+  } else {
     exam.error = report.error();
+  }
   exam.closed_ports = checkFromOutside(fleet, **connection, exam.instances, cancel);
   return exam;
 }

@@ -33,6 +33,8 @@ struct HostExam {
   std::map<std::string, protocol::DiskRoom> room{};  // of the nearly full disks, by path
   std::vector<std::string> closed_ports{};           // see checkFromOutside()
   std::map<std::string, std::string> proxy_flaws{};  // with their cures
+  uint64_t memory_total = 0;
+  int cpus = 0;
 };
 
 // Blocks until every host has been looked at or has failed. Changes nothing anywhere.

@@ -1,6 +1,10 @@
 #include "ops/runs/job_runs.h"
 
+#include <algorithm>
+#include <tuple>
+
 #include "ops/core/probe.h"
+#include "ops/runs/work_in_progress.h"
 
 namespace cctl::ops {
 namespace {
@@ -22,21 +26,38 @@ std::set<InstanceId> withRunInProgress(const Execution& run,
 
 }  // namespace
 
-std::set<InstanceId> awaitJobRuns(const Execution& run, const std::vector<OldGeneration>& items) {
+std::set<InstanceId> awaitJobRuns(const Execution& run, const std::vector<OldGeneration>& items,
+                                  bool in_handover) {
   if (!run.manifest().isJob()) return {};
   Operation& operation = run.operation;
-  const Millis most = run.manifest().upgrade.drain;
+  const Millis most = longestRunWait(operation, run.manifest());
   const Timer end(operation.runtime(), most);
   std::set<InstanceId> busy = withRunInProgress(run, items);
   if (busy.empty()) return busy;
   operation.reached("wait for runs");
-  for (const InstanceId& id : busy)
-    operation.events.step(id.text(),
+  for (const OldGeneration& old : items) {
+    if (!busy.contains(old.id)) continue;
+    operation.events.step(old.id.text(),
                           fmt::format("waiting up to {} for its run", formatDuration(most)));
+    // The stop that follows the wait reports a host that fails.
+    if (in_handover) std::ignore = run.effects.stopAfterRun(old.place(), old.generation, true);
+  }
   while (!busy.empty() && !end.passed() && operation.runtime().sleep(kRunPoll, operation.cancel))
     busy = withRunInProgress(run, items);
   if (!busy.empty()) operation.reached("stop runs");
   return busy;
+}
+
+protocol::JobStatus runsBeforeMove(const Execution& run, const InstanceId& id) {
+  const Result<Desired> desired = readDesired(run.operation.registers, id.service);
+  if (!desired || !desired->placement.contains(id.index)) return {};
+  const HostName from(desired->placement.at(id.index));
+  if (!run.operation.inventory().findHost(from) || std::ranges::contains(run.skipped, from))
+    return {};
+  if (const auto report = reportOf(run.operation.fleet, from, id.service.str(), nullptr))
+    for (const protocol::InstanceStatus& status : report->instances)
+      if (status.index == id.index && status.job) return *status.job;
+  return {};
 }
 
 void reportEndedRun(const Execution& run, const Placed& where, Results& results) {
@@ -44,9 +65,10 @@ void reportEndedRun(const Execution& run, const Placed& where, Results& results)
   run.operation.events.warning(
       where.instance.text(),
       fmt::format(
-          "its run on {} was stopped before it had finished, and is not repeated; `upgrade.drain` "
+          "its run on {} was stopped before it had finished, and is not repeated; {} "
           "is how long a change waits for a run, and 'clusterctl start {} --now' starts another",
-          where.host, run.service()));
+          where.host, run.operation.run_wait ? "--run-wait" : "`upgrade.drain`",
+          run.manifest().place.count > 1 ? where.instance.text() : run.service().str()));
 }
 
 }  // namespace cctl::ops

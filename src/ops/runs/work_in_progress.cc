@@ -1,5 +1,8 @@
 #include "ops/runs/work_in_progress.h"
 
+#include "model/config/unset_keys.h"
+#include "ops/core/operation_shared.h"
+
 #include <set>
 
 namespace cctl::ops {
@@ -27,16 +30,24 @@ std::vector<DisturbedWork> findDisturbedWork(const std::vector<ObservedInstance>
   return work;
 }
 
-std::string disturbanceText(const DisturbedWork& work, const Manifest& manifest) {
+Millis longestRunWait(const OperationShared& command, const Manifest& job) {
+  constexpr Millis kWaitOfMoves = std::chrono::minutes(10);
+  const bool is_long = command.vacates_hosts && !setsKey(job, "upgrade.drain");
+  return command.run_wait.value_or(is_long ? kWaitOfMoves : job.upgrade.drain);
+}
+
+std::string disturbanceText(const DisturbedWork& work, const Manifest& manifest,
+                            const OperationShared& command) {
   if (!work.run.empty())
     return fmt::format("{} is in progress on {}; it continues, but this stops the instance there",
                        work.run, work.where.host);
   if (!manifest.isJob())
     return fmt::format("a run is in progress on {}, and this stops it", work.where.host);
-  return fmt::format(
-      "a run is in progress on {}, and this stops it unless it finishes within {} "
-      "(`upgrade.drain`)",
-      work.where.host, formatDuration(manifest.upgrade.drain));
+  const bool is_option =
+      command.run_wait || (command.vacates_hosts && !setsKey(manifest, "upgrade.drain"));
+  return fmt::format("a run is in progress on {}, and this stops it unless it finishes within {} ({})",
+                     work.where.host, formatDuration(longestRunWait(command, manifest)),
+                     is_option ? "--run-wait" : "`upgrade.drain`");
 }
 
 Result<void> checkDataUnused(const std::vector<ObservedInstance>& observed, const Placed& where) {

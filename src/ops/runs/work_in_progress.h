@@ -5,6 +5,8 @@
 
 namespace cctl::ops {
 
+struct OperationShared;
+
 struct DisturbedWork {
   Placed where;
   std::string run;  // the ID of a hook or one-off command; empty: the run of a job
@@ -13,7 +15,10 @@ struct DisturbedWork {
 // The work of the instances that the plan stops, restarts or removes.
 std::vector<DisturbedWork> findDisturbedWork(const std::vector<ObservedInstance>& observed,
                                              const Plan& plan);
-std::string disturbanceText(const DisturbedWork& work, const Manifest& manifest);
+// How long the command waits for a run of the job before it stops that run.
+Millis longestRunWait(const OperationShared& command, const Manifest& job);
+std::string disturbanceText(const DisturbedWork& work, const Manifest& manifest,
+                            const OperationShared& command);
 
 // kRefused if a hook or a one-off command could write to the instance's data during a copy.
 [[nodiscard]] Result<void> checkDataUnused(const std::vector<ObservedInstance>& observed,

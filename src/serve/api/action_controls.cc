@@ -20,6 +20,7 @@ constexpr ActionControl kControls[] = {
     {"leave", "Keep running instances that cannot move", ControlPlace::kCommon, true, "stop"},
     {"stop", "Stop instances that cannot move", ControlPlace::kCommon, true, "leave"},
     {"allow_degraded", "Accept that too few instances serve", ControlPlace::kCommon, true},
+    {"overcommit", "Reserve more memory than a host has", ControlPlace::kRare, true},
     {"accept_links", "Accept links that lead out of the data", ControlPlace::kRare, true},
     {.key = "without_data",
      .label = "Go on without the data",

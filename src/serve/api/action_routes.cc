@@ -86,6 +86,10 @@ Answer postFailoverAction(const Call& call) {
 
 Answer postAlertAction(const Call& call) { return startAction(call, ActionSubject::kAlerts, ""); }
 
+Answer postClusterAction(const Call& call) {
+  return startAction(call, ActionSubject::kCluster, "");
+}
+
 Answer getActions(const Call& /*call*/) {
   return jsonResponse({{"format", 1}, {"actions", actionsJson()}});
 }

@@ -15,6 +15,8 @@ std::string_view actionOf(const CommandRow& row, ActionSubject subject) {
   if (!row.isOn(Surface::kApi)) return {};
   if (subject == ActionSubject::kService) return row.api == ApiSubject::kOwnGroup ? "" : row.name;
   if (subject == ActionSubject::kHost) return row.api == ApiSubject::kServiceOrHost ? row.name : "";
+  if (subject == ActionSubject::kCluster)
+    return row.api == ApiSubject::kServiceOrCluster ? row.name : "";
   const std::string_view group = subject == ActionSubject::kAlerts ? "alerts " : "failover ";
   return row.name.starts_with(group) ? row.name.substr(group.size()) : "";
 }
@@ -96,7 +98,7 @@ Json actionsJson() {
   for (const auto& [subject, group] :
        {std::pair(ActionSubject::kService, "services"), std::pair(ActionSubject::kHost, "hosts"),
         std::pair(ActionSubject::kFailover, "failover"),
-        std::pair(ActionSubject::kAlerts, "alerts")})
+        std::pair(ActionSubject::kAlerts, "alerts"), std::pair(ActionSubject::kCluster, "cluster")})
     for (const CommandRow& row : commandRows()) {
       const std::string_view name = actionOf(row, subject);
       if (name.empty()) continue;
@@ -124,7 +126,7 @@ Result<CommandCall> commandForAction(ActionSubject subject, const std::string& n
     return fail(Code::kUsage, "{} needs the parameter index", action);
   if (is_switch) {
     CCTL_TRY(command.operands, operandsOfSwitch(subject, action, parameters));
-  } else {
+  } else if (subject != ActionSubject::kCluster) {
     CCTL_TRY(command.operands, operandsOfAction(name, parameters));
   }
   CCTL_TRY(command.options, optionsOfAction(accepted, parameters));

@@ -8,7 +8,7 @@
 
 namespace cctl::serve {
 
-enum class ActionSubject { kService, kHost, kFailover, kAlerts };
+enum class ActionSubject { kService, kHost, kFailover, kAlerts, kCluster };
 
 // Each action with the controls of its options.
 Json actionsJson();

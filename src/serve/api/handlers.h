@@ -169,6 +169,7 @@ Answer postServiceAction(const Call& call);
 Answer postHostAction(const Call& call);
 Answer postFailoverAction(const Call& call);
 Answer postAlertAction(const Call& call);
+Answer postClusterAction(const Call& call);
 Answer getActions(const Call& call);
 Answer getOperations(const Call& call);
 Answer getOperation(const Call& call);

@@ -631,7 +631,7 @@ components:
           anyOf:
             - enum: [no-quorum, no-leader, brake, failover-paused, inventory, host, disk, registry, service-down, rollout,
                      canary, primary, crowded, instance, crashing, missed-run, difference, certificate, route, data, blocked, errors,
-                     backup, backup-gap, old-shim, undelivered, locked-out, failover, registration, expiry, shim, machine]
+                     backup, backup-gap, old-shim, overcommitted, undelivered, locked-out, failover, registration, expiry, shim, machine]
             - {type: string, pattern: ^alert/, description: "alert/EVENT, an open alert that no other problem explains"}
         severity: {enum: [critical, warning]}
         service: {type: string, description: Empty if the problem is not about a service}

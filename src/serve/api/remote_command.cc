@@ -41,7 +41,8 @@ Result<std::vector<Target>> targetsOfOperands(const CommandRow& row,
   if (row.remote == RemoteOperands::kServiceAndCount && operands.size() == 2) operands.pop_back();
   if (row.remote == RemoteOperands::kSignalAndTargets && !operands.empty())
     operands.erase(operands.begin());
-  else if (row.remote != RemoteOperands::kTargets && operands.size() > 1)
+  else if (row.remote != RemoteOperands::kTargets &&
+           row.remote != RemoteOperands::kHostOrInstance && operands.size() > 1)
     return fail(Code::kUsage, "{} has too many arguments", row.name);
   if (row.remote == RemoteOperands::kHostOrInstance)
     std::erase_if(operands, [](const auto& one) { return !one.contains('/'); });

@@ -50,6 +50,7 @@ std::span<const Route> allRoutes() {
       {"POST", "/api/v1/hosts/*/*", kOperate, postHostAction, "*"},
       {"POST", "/api/v1/failover/*", kOperate, postFailoverAction, "*"},
       {"POST", "/api/v1/alerts/*", kOperate, postAlertAction, "*"},
+      {"POST", "/api/v1/cluster/*", kOperate, postClusterAction, "*"},
       {"GET", "/api/v1/operations", kRead, getOperations, "service offset limit", false, kFilter},
       {"GET", "/api/v1/operations/*", kRead, getOperation, "wait after", false, kOperation},
       {"POST", "/api/v1/operations/*/cancel", kOperate, postOperationCancel, "wait", false,

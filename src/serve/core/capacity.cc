@@ -7,6 +7,7 @@
 #include "model/core/node_set.h"
 #include "ops/placement/host_load.h"
 #include "ops/state/operator_state.h"
+#include "ops/state/supervision.h"
 
 namespace cctl::serve {
 namespace {
@@ -33,6 +34,23 @@ void addServicesWithoutFailover(const ClusterSnapshot& cluster,
       critical[HostName(by_host.begin()->first)].without_failover.append_range(
           by_host.begin()->second);
   }
+}
+
+std::vector<ZoneRisk> findZoneRisks(const ClusterSnapshot& cluster, const LossInput& input,
+                                    const Occupancy& occupancy) {
+  std::set<HostName> drained;
+  std::set<HostName> down;
+  for (const auto& [name, host] : cluster.hosts) {
+    if (host->drained) drained.insert(name);
+    if (host->state == HostState::kDown) down.insert(name);
+  }
+  std::vector<ZoneRisk> risks;
+  for (const ZoneLoss& loss : findZoneLosses(input, occupancy)) {
+    std::set<HostName> lost = down;
+    lost.insert_range(loss.hosts);
+    risks.push_back({loss, !ops::brakeReason(lost, cluster.hosts.size(), {}, drained).empty()});
+  }
+  return risks;
 }
 
 }  // namespace
@@ -69,6 +87,7 @@ Capacity capacityOf(const ClusterSnapshot& cluster) {
   Capacity capacity;
   for (const auto& [name, host] : cluster.hosts)
     capacity.reserved[name] = occupancy.host(name).reserved;
+  capacity.zones = findZoneRisks(cluster, input, occupancy);
   capacity.critical = findCriticalHosts(input, std::move(occupancy));
   addServicesWithoutFailover(cluster, capacity.critical);
   std::erase_if(capacity.critical,
@@ -98,6 +117,20 @@ Json hostLossJson(const std::map<HostName, LossOutcome>& critical) {
       hosts.back()["without_failover"] = instanceNamesJson(outcome.without_failover);
   }
   return {{"can_lose_any_host", critical.empty()}, {"critical_hosts", hosts}};
+}
+
+Json zoneLossJson(const std::vector<ZoneRisk>& zones) {
+  Json all = Json::array();
+  for (const ZoneRisk& zone : zones)
+    all.push_back({{"label", zone.label},
+                   {"value", zone.value},
+                   {"can_be_lost", zone.canBeLost()},
+                   {"sets_brake", zone.sets_brake},
+                   {"unplaced_memory", zone.unplaced},
+                   {"stuck", instanceNamesJson(zone.outcome.stuck)},
+                   {"overcommitted", instanceNamesJson(zone.outcome.overcommitted)},
+                   {"without_failover", instanceNamesJson(zone.outcome.without_failover)}});
+  return all;
 }
 
 std::shared_ptr<const Capacity> CapacityCache::of(const ClusterSnapshot& cluster) {

@@ -1,10 +1,15 @@
 #include "serve/core/crowding.h"
 
 #include <algorithm>
+#include <ranges>
 #include <utility>
 
+#include "model/place/rebalance.h"
 #include "model/place/relocation.h"
+#include "model/place/unmet.h"
+#include "ops/advice/remedies.h"
 #include "ops/placement/scaling.h"
+#include "ops/state/operator_state.h"
 #include "serve/core/capacity.h"
 
 namespace cctl::serve {
@@ -72,6 +77,67 @@ std::optional<HostName> findRoom(const ClusterSummary& summary, const Manifest& 
   return host;
 }
 
+// A first answer that costs no occupancy of the whole cluster.
+bool mayHaveUnmetRule(const ClusterSummary& summary, const Manifest& manifest,
+                      const Placement& placement) {
+  const ClusterSnapshot& cluster = *summary.snapshot;
+  Placements others;
+  for (const ServiceName& other : manifest.place.apart)
+    if (const auto view = cluster.services.find(other); view != cluster.services.end())
+      others[other] = ops::placementOf(other, view->second->desired);
+    else if (summary.placed_unobserved.contains(other))
+      others[other] = summary.placed_unobserved.at(other);
+  if (manifest.place.spread.empty() && others.empty()) return false;
+  return !findUnmetRules({*cluster.inventory, manifest, Occupancy({}, others)}, placement)
+              .empty();
+}
+
+std::optional<ClusterProblem> problemOfUnmetRule(const ClusterSummary& summary,
+                                                 const Manifest& manifest,
+                                                 const Placement& placement) {
+  if (!mayHaveUnmetRule(summary, manifest, placement)) return std::nullopt;
+  const Occupancy occupancy = occupancyForAdvice(summary);
+  const PlaceInput input = inputOfMove(summary, placement.front(), manifest, occupancy);
+  std::optional<ClusterProblem> problem;
+  for (const UnmetRule& unmet : findUnmetRules(input, placement)) {
+    std::set<HostName> tried;
+    for (const Placed& placed : std::views::reverse(unmet.misplaced)) {
+      if (!tried.insert(placed.host).second) continue;
+      const std::vector<HostName> better = hostsThatMeet(input, placement, unmet.rule, placed);
+      if (better.empty()) continue;
+      Crowd others;
+      others.hosts.insert_range(input.inventory.host_order);
+      for (const HostName& host : better) others.hosts.erase(host);
+      const std::optional<HostName> host = findRoom(summary, manifest, placed, others);
+      problem = {.kind = ProblemKind::kCrowded,
+                 .text = unmet.text + (host ? "" : "; the hosts that would meet it lack room"),
+                 .service = manifest.service.str(),
+                 .next = host ? ops::forCrowding(placed.instance, *host) : ops::forLackOfRoom(),
+                 .alert = std::nullopt};
+      if (host) return problem;
+      break;
+    }
+  }
+  return problem;
+}
+
+// The hosts that `rebalance` would take reserved memory from.
+std::set<HostName> findRelievedHosts(const ClusterSummary& summary, Occupancy occupancy) {
+  const ClusterSnapshot& cluster = *summary.snapshot;
+  std::vector<MovableService> movable;
+  for (const ServiceName& name : occupancy.services()) {
+    const Manifest* manifest = cluster.manifestOf(name);
+    if (manifest == nullptr || occupancy.footprint(name).memory == 0) continue;
+    MovableService& one = movable.emplace_back(manifest);
+    if (const auto view = cluster.services.find(name); view != cluster.services.end())
+      one.staying = ops::stoppedIndexes(view->second->desired);
+  }
+  std::set<HostName> relieved;
+  for (const RebalanceMove& one : planRebalance(*cluster.inventory, movable, std::move(occupancy)))
+    relieved.insert(one.move.from);
+  return relieved;
+}
+
 }  // namespace
 
 bool hasOtherHost(const ClusterSummary& summary, const Placed& placed) {
@@ -86,12 +152,14 @@ ClusterProblems crowdingOf(const ClusterSummary& summary, const ServiceName& nam
   const ClusterSnapshot& cluster = *summary.snapshot;
   const ServiceSummary& service = summary.services.at(name);
   const Manifest* manifest = cluster.manifestOf(name);
-  if (manifest == nullptr || !manifest->failover || !manifest->place.count ||
-      service.health != ServiceHealth::kHealthy || service.desired < 2 ||
+  if (manifest == nullptr || !manifest->place.count ||
+      service.health != ServiceHealth::kHealthy || service.desired == 0 ||
       std::cmp_less(service.desired, service.instances.size()))
     return {};
   const Placement placement = ops::placementOf(name, service.view->desired);
-  for (const Crowd& crowd : crowdsOf(*cluster.inventory, *manifest, placement))
+  const bool expects_copies = manifest->failover && service.desired > 1 && !manifest->isJob();
+  for (const Crowd& crowd :
+       expects_copies ? crowdsOf(*cluster.inventory, *manifest, placement) : std::vector<Crowd>())
     if (const auto host = findRoom(summary, *manifest, placement.back(), crowd))
       return {{.kind = ProblemKind::kCrowded,
                .text = fmt::format("its {} instances are {}, and would fail together",
@@ -99,7 +167,35 @@ ClusterProblems crowdingOf(const ClusterSummary& summary, const ServiceName& nam
                .service = name.str(),
                .next = ops::forCrowding(placement.back().instance, *host),
                .alert = std::nullopt}};
+  if (auto unmet = problemOfUnmetRule(summary, *manifest, placement)) return {std::move(*unmet)};
   return {};
+}
+
+ClusterProblems overcommitProblems(const ClusterSummary& summary) {
+  const ClusterSnapshot& cluster = *summary.snapshot;
+  Footprints footprints = footprintsOf(cluster.inventory->services);
+  for (const auto& [name, deployed] : cluster.manifests) footprints[name] = footprintOf(*deployed);
+  if (std::ranges::none_of(footprints, [](const auto& one) { return one.second.memory > 0; }))
+    return {};
+  Occupancy occupancy = occupancyOf(cluster, footprints);
+  for (const auto& [name, placement] : summary.placed_unobserved)
+    for (const Placed& one : placement) occupancy.add(one);
+  std::optional<std::set<HostName>> relieved;
+  ClusterProblems problems;
+  for (const auto& [name, view] : cluster.hosts) {
+    const OccupiedHost& host = occupancy.host(name);
+    if (host.condition.is_down || !host.isOvercommitted()) continue;
+    if (!relieved) relieved = findRelievedHosts(summary, occupancy);
+    if (host.reserved.promised == 0 && !relieved->contains(name)) continue;
+    problems.push_back(
+        {.kind = ProblemKind::kOvercommitted,
+         .text = fmt::format("has {} of memory, but its instances reserve {}",
+                             humanSize(host.condition.size.memory), humanSize(host.reserved.memory)),
+         .host = name.str(),
+         .next = relieved->contains(name) ? ops::forImbalance() : ops::forLackOfRoom(),
+         .alert = std::nullopt});
+  }
+  return problems;
 }
 
 }  // namespace cctl::serve

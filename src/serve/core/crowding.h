@@ -1,5 +1,5 @@
-// Finds the moves that problems advise, chiefly for a service whose instances a failover has left
-// on one host, or on hosts with one value of its `spread` label.
+// The problems of placement, and the moves that they advise: a service whose instances would fail
+// together or do not meet its `place`, and a host whose memory is overcommitted.
 #pragma once
 
 #include "serve/core/problems.h"
@@ -8,6 +8,9 @@ namespace cctl::serve {
 
 // Empty unless another host could take one of them.
 ClusterProblems crowdingOf(const ClusterSummary& summary, const ServiceName& name);
+
+// Of the hosts that have a written `limits.reserve`, or that `rebalance` would relieve.
+ClusterProblems overcommitProblems(const ClusterSummary& summary);
 
 // Whether `migrate` would find another host for the instance.
 bool hasOtherHost(const ClusterSummary& summary, const Placed& placed);

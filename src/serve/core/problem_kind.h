@@ -39,6 +39,7 @@ enum class ProblemKind {
   kErrors,
   kDifference,
   kOldShim,
+  kOvercommitted,
   kAlert,  // an open one that no other problem explains
 };
 
@@ -48,7 +49,7 @@ inline constexpr auto kProblemKindNames = std::to_array<std::string_view>(
      "registry",   "service-down", "primary",      "instance",    "data",       "crashing",
      "crowded",    "blocked",      "registration", "backup",      "backup-gap", "missed-run",
      "rollout",    "canary",       "certificate",  "expiry",      "route",      "errors",
-     "difference", "old-shim",     "alert"});
+     "difference", "old-shim",     "overcommitted", "alert"});
 static_assert(kProblemKindNames.size() == static_cast<size_t>(ProblemKind::kAlert) + 1);
 
 }  // namespace cctl::serve

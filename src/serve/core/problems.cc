@@ -9,6 +9,7 @@
 #include "ops/queries/outages.h"
 #include "ops/state/operator_state.h"
 #include "serve/core/causes.h"
+#include "serve/core/crowding.h"
 #include "serve/core/expiries.h"
 #include "serve/core/replica_sets.h"
 #include "serve/core/service_problems.h"
@@ -341,6 +342,7 @@ ClusterProblems currentProblems(const ClusterSummary& summary) {
   addRestoredRegistry(cluster, problems);
   for (const auto& [name, host] : cluster.hosts) addHostProblems(summary, *host, problems);
   addMemberProblems(cluster, problems);
+  problems.append_range(overcommitProblems(summary));
   for (const auto& [name, service] : summary.services)
     std::ranges::move(problemsOfService(summary, name), std::back_inserter(problems));
   for (const ops::IngressProblem& one : ops::problemsOf(*cluster.ingress))

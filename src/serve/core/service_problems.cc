@@ -274,7 +274,12 @@ class ServiceProblems {
           ops::forBrokenNetwork({name_, row.index}));
     } else if (status != nullptr && status->job) {
       const protocol::JobStatus& job = *status->job;
-      if (job.last_run && !job.last_run->succeeded &&
+      if (job.last_run && job.last_run->was_stopped)
+        add(ProblemKind::kMissedRun,
+            fmt::format("its run of {} was stopped before it had finished",
+                        formatTime(job.last_run->started)),
+            job.last_run->started, ops::forStoppedRun({name_, row.index}));
+      else if (job.last_run && !job.last_run->succeeded &&
           ops::currentTaskRun(desired(), status) == nullptr)
         add(ProblemKind::kInstance, "the last run failed: " + job.last_run->result,
             job.last_run->started, {readLogs(row.index)});

@@ -258,7 +258,7 @@ void addRunRequests(Router& router, const Parts& parts, Runs& runs, Links& links
   router.add<protocol::JobRunRequest>([&](const protocol::JobRunRequest& request,
                                           const Responder& responder) {
     answer<protocol::JobRunReply>(responder)(
-        parts.supervisor.runJob(request.instance, request.caller).transform([](WallTime started) {
+        parts.supervisor.runJob(request).transform([](WallTime started) {
           return protocol::JobRunReply{started};
         }));
     return KeptRequest();

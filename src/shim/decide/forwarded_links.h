@@ -12,6 +12,9 @@ inline std::vector<protocol::Link> forwardedLinks(const protocol::GenerationSpec
   if (links.empty()) return links;
   const std::vector<std::string> once = protocol::shimSettingsOf(spec).links_waiting_once;
   for (protocol::Link& link : links) link.waits_once = std::ranges::count(once, link.name) > 0;
+  for (protocol::Link& link : links)
+    if (const auto zone = spec.link_zones.find(link.name); zone != spec.link_zones.end())
+      link.zone = zone->second;
   return links;
 }
 

@@ -1,5 +1,6 @@
 #include "shim/decide/job_plan.h"
 
+#include <algorithm>
 #include <bit>
 
 #include "base/time_zone.h"
@@ -46,13 +47,39 @@ JobPlan planJob(const protocol::JobSchedule& schedule, WallTime handled_until, W
   return {nextJobRun(schedule, too_late), first, too_late};
 }
 
-bool finishRun(JobRecord& job, bool succeeded, const std::string& result, WallTime now) {
-  const std::optional<WallTime> started = std::exchange(job.running_since, std::nullopt);
-  if (!started) return false;
-  job.last_run.text = protocol::encodeReply(
-      protocol::JobRun{*started, std::max(Millis(0), now - *started), succeeded, result});
-  if (succeeded) job.missed_run.reset();
+bool mayRetryAt(const protocol::JobSchedule& schedule, const JobRecord& job, WallTime at) {
+  if (!job.running_since || (schedule.timeout && at >= *job.running_since + *schedule.timeout))
+    return false;
+  const std::optional<WallTime> next = nextJobRun(schedule, job.handled_until);
+  return !next || at < *next;
+}
+
+std::optional<WallTime> nextAttempt(const protocol::GenerationSpec& spec, const JobRecord& job,
+                                    WallTime now) {
+  constexpr int kMostDoublings = 8;
+  const WallTime at = now + Millis(1'000 << std::min(job.failed_attempts, kMostDoublings));
+  if (job.failed_attempts >= spec.job_retries || !mayRetryAt(*spec.schedule, job, at))
+    return std::nullopt;
+  return at;
+}
+
+bool finishRun(JobRecord& job, RunOutcome outcome, const std::string& result, WallTime now) {
+  if (!job.running_since) return false;
+  const bool succeeded = outcome == RunOutcome::kSucceeded;
+  const protocol::JobRun run{*job.running_since, std::max(Millis(0), now - *job.running_since),
+                             succeeded, result, outcome == RunOutcome::kStopped};
+  job = {.handled_until = job.handled_until,
+         .running_since = std::nullopt,
+         .last_run = {protocol::encodeReply(run)},
+         .missed_run = succeeded ? std::nullopt : job.missed_run};
   return true;
+}
+
+void inheritRuns(JobRecord& job, const protocol::StartRequest& request) {
+  const auto own = protocol::decodeReply<protocol::JobRun>(job.last_run.text);
+  if (own && (!request.last_run || own->started > request.last_run->started)) return;
+  if (request.last_run) job.last_run.text = protocol::encodeReply(*request.last_run);
+  if (request.last_run || request.missed_run) job.missed_run = request.missed_run;
 }
 
 }  // namespace cctl::shim

@@ -4,6 +4,7 @@
 #include <optional>
 
 #include "protocol/generation_spec.h"
+#include "protocol/instances.h"
 #include "shim/persist/records.h"
 
 namespace cctl::shim {
@@ -23,7 +24,18 @@ struct JobPlan {
 // Every run that was scheduled up to `handled_until` has been started or skipped.
 JobPlan planJob(const protocol::JobSchedule& schedule, WallTime handled_until, WallTime now);
 
+// Whether a further attempt of the run in progress may begin then: within its timeout, and before
+// the next run.
+bool mayRetryAt(const protocol::JobSchedule& schedule, const JobRecord& job, WallTime at);
+// When the attempt that has just failed is repeated; nullopt if it was the last.
+std::optional<WallTime> nextAttempt(const protocol::GenerationSpec& spec, const JobRecord& job,
+                                    WallTime now);
+
+enum class RunOutcome { kSucceeded, kFailed, kStopped };
 // Records the result of the run in progress. False if there is none.
-bool finishRun(JobRecord& job, bool succeeded, const std::string& result, WallTime now);
+bool finishRun(JobRecord& job, RunOutcome outcome, const std::string& result, WallTime now);
+
+// Takes over the results of a job that moves here, unless this host has a later run.
+void inheritRuns(JobRecord& job, const protocol::StartRequest& request);
 
 }  // namespace cctl::shim

@@ -32,6 +32,7 @@ constexpr Millis kLeastSlowRetry{5'000};
 constexpr size_t kLongestStatusText = 500;
 constexpr char kRunInterrupted[] = "interrupted; its exit status is not known";
 constexpr char kRunOverlaps[] = "the previous run had not finished";
+constexpr char kRunStopped[] = "stopped before it had finished";
 
 // Applies one event to a Transition. An event that does not concern the phase is ignored.
 class LifecycleStep {
@@ -71,8 +72,10 @@ class LifecycleStep {
 
   void handle(const on::Stop& stop) {
     if (!stop.until_next_shim) record_.up = record_.booting = false;
-    record_.finishes_run = stop.after_run && state_.on_schedule && !isIdle();
+    record_.finishes_run = stop.after_run && state_.on_schedule && (!isIdle() || awaitsRetry());
     if (record_.finishes_run) return emit(act::AnswerStops{.run_goes_on = true});
+    if (awaitsRetry() && !stop.until_next_shim)
+      finishRun(job_, RunOutcome::kStopped, kRunStopped, in_.wall);
     state_.on_schedule = false;
     if (state_.start_request) state_.start_request->is_restart = false;
     if (!state_.isEnding()) attempt_.stopped_for = stop.reason;
@@ -145,7 +148,8 @@ class LifecycleStep {
   void startProgram() {
     attempt_ = {};
     enter(Phase::kStarting, spec_.start_timeout);
-    emit(act::Spawn{spec_.schedule ? Purpose::kJob : Purpose::kProgram});
+    emit(spec_.schedule ? act::Spawn{Purpose::kJob, job_.arguments}
+                        : act::Spawn{Purpose::kProgram});
   }
 
   void handle(const on::Spawned& spawned) {
@@ -459,7 +463,8 @@ class LifecycleStep {
            .journaled = true});
     const bool starts_again = reason == StopReason::kRestart;
     // A run that the host's shutdown cuts short has failed: nobody asked to stop it.
-    abandonRun(record_.up && !starts_again, "stopped before it had finished");
+    abandonRun(record_.up && !starts_again, kRunStopped,
+               record_.up ? RunOutcome::kFailed : RunOutcome::kStopped);
     emit(act::AnswerStops{.killed = attempt_.main_killed, .cut_save = attempt_.cut_save});
     emit(act::Close{starts_again});
     if (starts_again) return startAfresh();
@@ -558,7 +563,7 @@ class LifecycleStep {
   // ---- Jobs: a run passes through the same phases as a service's process ----
 
   void scheduleJob() {
-    abandonRun(false, kRunInterrupted);
+    if (!job_.retry_at) abandonRun(false, kRunInterrupted);
     job_.handled_until = std::max(job_.handled_until, in_.wall);
     record_.was_ready = true;
     emit(act::Promote{});
@@ -575,6 +580,8 @@ class LifecycleStep {
   }
 
   void followSchedule() {
+    if (awaitsRetry()) return followRetry();
+    if (record_.finishes_run) return endRun();
     const JobPlan plan = planJob(*spec_.schedule, job_.handled_until, in_.wall);
     if (plan.missed) skipRuns(*plan.missed, "the shim was not running, or the clock jumped");
     job_.handled_until = plan.handled_until;
@@ -583,14 +590,32 @@ class LifecycleStep {
       return enter(Phase::kScheduled, std::min(*plan.due - in_.wall, kWallClockPoll));
     if (in_.on_standby) return enter(Phase::kScheduled, kStandbyPoll);
     job_.handled_until = in_.wall;
+    if (job_.retry_at) abandonRun(true, job_.last_failure);  // that of a replaced generation
     if (in_.other_live == 0) return handle(on::RunJob{in_.wall});
     skipRuns(*plan.due, kRunOverlaps);
     awaitNextRun();
   }
 
+  bool awaitsRetry() const { return job_.retry_at && job_.retrying_generation == spec_.generation; }
+
+  // A generation that finishes its run is on standby, and still makes its attempts.
+  void followRetry() {
+    if (!mayRetryAt(*spec_.schedule, job_, in_.wall)) {
+      abandonRun(true, job_.last_failure);
+      return endRun();
+    }
+    if (*job_.retry_at > in_.wall)
+      return enter(Phase::kScheduled, std::min(*job_.retry_at - in_.wall, kWallClockPoll));
+    if (in_.on_standby && !record_.finishes_run) return enter(Phase::kScheduled, kStandbyPoll);
+    job_.retry_at.reset();
+    emit(act::Remember{});
+    prepare(StartCause::kJobRun);
+  }
+
   void handle(const on::RunJob& run) {
     if (!is(Phase::kScheduled)) return;
     job_.running_since = run.at;
+    job_.arguments = run.arguments;
     emit(act::Remember{});  // or the next supervisor could repeat this run
     prepare(StartCause::kJobRun);
   }
@@ -602,13 +627,32 @@ class LifecycleStep {
   void watchRun(Millis age) {
     process_->ready = true;
     const std::optional<Millis> timeout = spec_.schedule->timeout;
+    if (job_.failed_attempts > 0) age = in_.wall - job_.running_since.value_or(in_.wall);
     enter(Phase::kReady, timeout ? std::optional(*timeout - age) : std::nullopt);
     emit(act::Check{HealthChecks::kMemory});
   }
 
   void afterRun(bool succeeded) {
-    if (finishRun(job_, succeeded, redacted(attempt_.problem), in_.wall) && !succeeded)
+    if (const auto at = succeeded ? std::nullopt : nextAttempt(spec_, job_, in_.wall))
+      return awaitRetry(*at);
+    if (finishRun(job_, succeeded ? RunOutcome::kSucceeded : RunOutcome::kFailed,
+                  redacted(attempt_.problem), in_.wall) &&
+        !succeeded)
       journalFailedRun(attempt_.problem);
+    endRun();
+  }
+
+  void awaitRetry(WallTime at) {
+    job_.retry_at = at;
+    job_.retrying_generation = spec_.generation;
+    job_.last_failure = redacted(attempt_.problem);
+    journal(EventKind::kStop,
+            fmt::format("attempt {} of the run failed: {}; the next is at {}",
+                        ++job_.failed_attempts, attempt_.problem, formatTime(at)));
+    awaitNextRun();
+  }
+
+  void endRun() {
     if (const auto due = nextJobRun(*spec_.schedule, job_.handled_until); due && *due <= in_.wall) {
       skipRuns(*due, kRunOverlaps);
       job_.handled_until = in_.wall;
@@ -618,9 +662,11 @@ class LifecycleStep {
     rest(Phase::kStopped);
   }
 
-  void abandonRun(bool alerts, const std::string& result) {
+  void abandonRun(bool alerts, const std::string& result,
+                  RunOutcome outcome = RunOutcome::kFailed) {
     if (!spec_.schedule || in_.other_live != 0) return;  // the run is another generation's
-    if (finishRun(job_, false, result, in_.wall) && alerts) journalFailedRun(result);
+    const std::string text = result;  // it may be a part of the record
+    if (finishRun(job_, outcome, text, in_.wall) && alerts) journalFailedRun(text);
   }
 
   void journalFailedRun(const std::string& result) {
@@ -642,6 +688,7 @@ class LifecycleStep {
     attempt_ = {};
     attempt_.ready_at = in_.now - uptime();
     state_.not_limited = process.not_limited;
+    job_.retry_at.reset();  // the state file may be older than the attempt
     state_.on_schedule =
         spec_.schedule && (record_.up || record_.finishes_run) && !process.restarting;
     if (spec_.schedule && !job_.running_since) {  // the state file is older than the run
@@ -706,7 +753,8 @@ class LifecycleStep {
     record_.up = true;
     record_.waits = record_.finishes_run = false;
     if (spec_.schedule && record_.was_ready) {
-      abandonRun(!resume.lost_process, kRunInterrupted);  // a lost process has had its alert
+      // A lost process has had its alert.
+      if (!awaitsRetry()) abandonRun(!resume.lost_process, kRunInterrupted);
       return resume.schedule_problem.empty() ? awaitNextRun() : failWith(resume.schedule_problem);
     }
     if (resume.lost_process && spec_.restart.when == RestartWhen::kNever)

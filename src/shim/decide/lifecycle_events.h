@@ -45,6 +45,7 @@ struct Stop {
 };
 struct RunJob {
   WallTime at;
+  std::vector<std::string> arguments{};
 };
 
 // Lifecycle::deadline has come.
@@ -154,6 +155,7 @@ struct Prepare {
 // Leads to Spawned or StartFailed.
 struct Spawn {
   Purpose purpose;
+  std::vector<std::string> arguments{};  // beyond those of the spec
 };
 struct Check {
   HealthChecks checks;

@@ -16,7 +16,10 @@ protocol::JobStatus jobStatusOf(const Lifecycle& state, const Situation& situati
   if (state.on_schedule && !situation.record.finishes_run)
     status.next_run =
         nextJobRun(*situation.spec.schedule, std::max(job.handled_until, situation.wall));
-  if (situation.record.process) status.running_since = job.running_since;
+  const bool retries = state.on_schedule && job.failed_attempts > 0 &&
+                       job.retrying_generation == situation.spec.generation;
+  if (situation.record.process || retries) status.running_since = job.running_since;
+  if (retries) status.failed_attempts = job.failed_attempts;
   if (const auto last = protocol::decodeReply<protocol::JobRun>(job.last_run.text))
     status.last_run = *last;
   status.missed_run = job.missed_run;

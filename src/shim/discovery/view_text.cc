@@ -38,6 +38,7 @@ std::string prometheusText(const View& view, const std::string& cluster,
                   {"host", endpoint.host.str()},
                   {"__meta_clusterctl_version", endpoint.version.str()},
                   {"__meta_clusterctl_state", endpointStateName(endpoint.state)}};
+      if (!endpoint.spread.empty()) labels["__meta_clusterctl_spread"] = endpoint.spread;
       for (const auto& [name, value] : view.labels) labels[name] = value;
       groups.push_back(
           {{"targets", Json::array({hostPort(endpoint.address, port)})}, {"labels", labels}});

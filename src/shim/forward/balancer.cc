@@ -5,6 +5,22 @@
 
 namespace cctl::shim {
 
+void Backend::penalize(SteadyTime now) {
+  constexpr Millis kLasts{10'000};
+  constexpr Millis kPrecision{100};  // bounds the list
+  countPenalties(now);
+  if (penalties.empty() || penalties.back().first + kPrecision <= now + kLasts)
+    penalties.emplace_back(now + kLasts, 0);
+  ++penalties.back().second;
+  ++penalty_count;
+}
+
+int Backend::countPenalties(SteadyTime now) {
+  for (; penalty_count > 0 && penalties.front().first <= now; penalties.pop_front())
+    penalty_count -= penalties.front().second;
+  return penalty_count;
+}
+
 bool Balancer::setReady(const std::vector<protocol::TcpAddress>& addresses,
                         const std::vector<protocol::TcpAddress>& on_down_hosts) {
   const bool has_new = std::ranges::any_of(addresses, [&](const protocol::TcpAddress& one) {
@@ -26,13 +42,45 @@ bool Balancer::setReady(const std::vector<protocol::TcpAddress>& addresses,
   return has_new;
 }
 
+void Balancer::setZones(const std::vector<protocol::ZoneShare>& shares) {
+  std::vector<Zone> zones;
+  for (const protocol::ZoneShare& share : shares) {
+    for (const protocol::TcpAddress& address : share.addresses)
+      if (const auto backend = known_.find(address); backend != known_.end())
+        backend->second->zone = zones.size();
+    zones.push_back({share.weight, share.is_own});
+  }
+  const auto terms = [](const Zone& zone) { return std::pair(zone.weight, zone.is_own); };
+  if (!std::ranges::equal(zones, zones_, {}, terms, terms)) zones_ = std::move(zones);
+}
+
+bool Balancer::isInOwnZone(const Backend& backend) const {
+  return backend.zone < zones_.size() && zones_[backend.zone].is_own;
+}
+
+// A smooth weighted round robin, so that even a few connections are divided by the weights.
+size_t Balancer::nextZone() {
+  int total = 0;
+  for (Zone& zone : zones_) {
+    zone.credit += zone.weight;
+    total += zone.weight;
+  }
+  const auto next = std::ranges::max_element(zones_, {}, &Zone::credit);
+  next->credit -= total;
+  return static_cast<size_t>(next - zones_.begin());
+}
+
 std::optional<BackendUse> Balancer::pick(uint64_t since, std::span<const Backend* const> dialing,
                                          SteadyTime now) {
-  const auto rank = [&](const Backend& backend) {
+  const size_t zone = hasZones() ? nextZone() : 0;
+  const auto rank = [&](Backend& backend) {
     const bool shares_host = std::any_of(dialing.begin(), dialing.end(), [&](const Backend* other) {
       return other->address.ip == backend.address.ip;
     });
-    return std::tuple(backend.avoid_until > now, shares_host, backend.connections, backend.picked);
+    const int penalties = backend.countPenalties(now);
+    const bool is_second_choice = hasZones() && (backend.zone != zone || penalties > 0);
+    return std::tuple(backend.avoid_until > now, shares_host, is_second_choice,
+                      backend.connections + penalties, backend.picked);
   };
   const std::shared_ptr<Backend>* best = nullptr;
   for (const auto& backend : ready_) {

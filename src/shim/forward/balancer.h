@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <deque>
 #include <functional>
 #include <map>
 #include <memory>
@@ -23,6 +24,15 @@ struct Backend {
   uint64_t failed = 0;                      // the same at its last failed attempt
   std::optional<SteadyTime> avoid_until{};  // set from a silent attempt until one is answered
   bool is_host_down = false;                // although it is ready
+  size_t zone = 0;                          // the position of its ZoneShare
+
+  // It has ended a connection without an answer. That one counts as open for a while, or else a
+  // broken endpoint would have the fewest connections, and attract the clients.
+  void penalize(SteadyTime now);
+  int countPenalties(SteadyTime now);
+
+  std::deque<std::pair<SteadyTime, int>> penalties{};  // how many end at each time
+  int penalty_count = 0;
 };
 
 // Counts as one connection of a backend for as long as it lives.
@@ -61,17 +71,31 @@ class Balancer {
   bool setReady(const std::vector<protocol::TcpAddress>& addresses,
                 const std::vector<protocol::TcpAddress>& on_down_hosts = {});
   bool hasReady() const { return !ready_.empty(); }
+  // Call it after setReady().
+  void setZones(const std::vector<protocol::ZoneShare>& shares);
+  bool hasZones() const { return !zones_.empty(); }
+  bool isInOwnZone(const Backend& backend) const;
 
   // A point in the order of picks and failures.
   uint64_t mark() const { return mark_; }
   // The ready backend with the fewest connections; of equals, the one that was not used for the
   // longest. It skips those that have failed since `since`, and those in `dialing`. Backends that
-  // were silent come last, after those on the same host as one in `dialing`.
+  // were silent come last, after those on the same host as one in `dialing`. With zones, each takes
+  // turns by its weight, and its backends without a penalty come first.
   std::optional<BackendUse> pick(uint64_t since, std::span<const Backend* const> dialing,
                                  SteadyTime now);
   void record(Backend& backend, DialOutcome outcome, SteadyTime now);
 
  private:
+  struct Zone {
+    int weight = 0;
+    bool is_own = false;
+    int credit = 0;  // the zone with the most has the next turn
+  };
+
+  size_t nextZone();
+
+  std::vector<Zone> zones_;
   std::map<protocol::TcpAddress, std::shared_ptr<Backend>> known_;  // ready, or still connected
   std::vector<std::shared_ptr<Backend>> ready_;
   uint64_t mark_ = 0;

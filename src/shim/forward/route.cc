@@ -17,6 +17,7 @@ constexpr Millis kAcceptPause{100};  // while the host has no descriptor or memo
 void Route::update(const protocol::RouteMessage& message) {
   link_ = message.link;
   const bool has_new = balancer_.setReady(message.ready, message.silent);
+  balancer_.setZones(message.zones);
   outage_.onEndpoints(balancer_.hasReady(), has_new, link_.wait, shared_.loop.now());
   resets_others_ = message.resets_others;
   is_stopped_ = message.stopped;
@@ -97,12 +98,23 @@ void Route::onDialed(uint64_t id, Fd client, ClientOrigin origin,
     --shared_.connections;
     return turnAway(client);
   }
+  if (balancer_.hasZones()) {
+    ++connected_;
+    if (!balancer_.isInOwnZone(*upstream->backend)) ++crossed_;
+  }
   open_.try_emplace(id, shared_.loop, shared_.scratch, std::move(client), std::move(origin),
-                    std::move(*upstream), [this, id] {
-                      --shared_.connections;
-                      open_.erase(id);
-                    });
+                    std::move(*upstream), [this, id] { onTunnelEnd(id); });
   checkSoon();
+}
+
+void Route::onTunnelEnd(uint64_t id) {
+  const auto tunnel = open_.find(id);
+  if (tunnel->second.wasTurnedAway()) {
+    tunnel->second.backend().penalize(shared_.loop.now());
+    ++failed_;
+  }
+  --shared_.connections;
+  open_.erase(tunnel);
 }
 
 void Route::turnAway(const Fd& client) {
@@ -130,7 +142,7 @@ void Route::checkTunnels() {
 
 protocol::LinkCounts Route::counts() const {
   return {link_.local_port, static_cast<int>(open_.size()), static_cast<int>(waiting_.size()),
-          failed_};
+          failed_, connected_, crossed_};
 }
 
 void Route::listConnections(const std::set<std::string>& to, size_t most,

@@ -66,6 +66,7 @@ class Route {
   bool accept(Listener& listener);
   void onDialed(uint64_t id, Fd client, ClientOrigin origin, std::optional<Upstream> upstream);
   void turnAway(const Fd& client);
+  void onTunnelEnd(uint64_t id);
   void checkSoon();
   void checkTunnels();
 
@@ -81,6 +82,8 @@ class Route {
   std::map<uint64_t, Dialer> waiting_;  // in the order of arrival
   std::map<uint64_t, Tunnel> open_;
   uint64_t failed_ = 0;
+  uint64_t connected_ = 0;  // these two count only with zones
+  uint64_t crossed_ = 0;
   uint64_t uses_ = 0;
   Timer check_;  // only while a tunnel is new or suspect
 };

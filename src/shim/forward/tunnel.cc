@@ -11,6 +11,7 @@ namespace cctl::shim {
 namespace {
 
 constexpr int kCopiesPerTurn = 4;  // then other connections have their turn
+constexpr Millis kFailsFastWithin{5'000};
 
 }  // namespace
 
@@ -35,12 +36,18 @@ void Tunnel::watch(Side& side) {
 }
 
 void Tunnel::onEvents(Side& side, uint32_t events) {
+  if ((events & (EPOLLERR | EPOLLRDHUP | EPOLLHUP)) != 0) noteEnd(side);
   if ((events & EPOLLERR) != 0) return abort();
   if ((events & EPOLLPRI) != 0) side.has_urgent = true;
   if ((events & (EPOLLRDHUP | EPOLLHUP)) != 0) side.has_fin = true;
   if ((events & ~uint32_t{EPOLLOUT}) != 0) side.readable = true;
   if ((events & EPOLLOUT) != 0) side.writable = true;
   pump();
+}
+
+void Tunnel::noteEnd(const Side& side) {
+  if (!std::exchange(is_ending_, true))
+    is_servers_end_ = &side == &server_ && loop_.now() < began_ + kFailsFastWithin;
 }
 
 void Tunnel::pump() {
@@ -74,19 +81,27 @@ bool Tunnel::copy(Side& from, Side& to) {
     const ssize_t got = ::recv(from.socket.get(), scratch_.data(), scratch_.size(), MSG_PEEK);
     if (got < 0) {
       from.readable = false;
-      return errno == EAGAIN;
+      if (errno == EAGAIN) return true;
+      noteEnd(from);
+      return false;
     }
     if (got == 0) {
+      noteEnd(from);
       from.ended = true;
       deliverOnClose(to.socket);
       // A failed socket also reads as ended, once its error has been reported.
       return aborted_ || to.ended || ::shutdown(to.socket.get(), SHUT_WR) == 0;
     }
+    from.has_sent = true;
     const auto size = static_cast<size_t>(got);
     const int more = from.has_fin ? MSG_MORE : 0;  // the FIN joins the last segment
     const ssize_t put = ::send(to.socket.get(), scratch_.data(), size, MSG_NOSIGNAL | more);
     to.writable = put == got;
-    if (put < 0) return errno == EAGAIN;
+    if (put < 0 && errno == EAGAIN) return true;
+    if (put < 0) {
+      noteEnd(to);
+      return false;
+    }
     if (::recv(from.socket.get(), scratch_.data(), static_cast<size_t>(put), MSG_TRUNC) != put)
       return false;
     // A read also stops before a FIN and before urgent data, and no event announces the rest.

@@ -39,6 +39,9 @@ class Tunnel {
   Health check(bool needs_ready);
 
   protocol::ForwardedConnection ends() const;
+  // Whether the server has ended the connection first, soon, and without a byte.
+  bool wasTurnedAway() const { return is_servers_end_ && !server_.has_sent; }
+  Backend& backend() const { return *backend_; }
 
  private:
   struct Side {
@@ -49,12 +52,14 @@ class Tunnel {
     bool has_urgent = false;  // it has sent urgent data
     bool has_fin = false;     // its FIN has arrived
     bool ended = false;       // its FIN was passed on
+    bool has_sent = false;
   };
 
   void watch(Side& side);
   void onEvents(Side& side, uint32_t events);
   bool isClientGone() const { return origin_ && origin_->has_ended; }
   void pump();
+  void noteEnd(const Side& side);
   void abort();
   bool copy(Side& from, Side& to);
   void resetBoth() const;
@@ -69,6 +74,9 @@ class Tunnel {
   std::function<void()> on_end_;
   std::optional<bool> was_served_;  // at the last check
   bool aborted_ = false;
+  const SteadyTime began_ = loop_.now();
+  bool is_ending_ = false;  // either side has closed or failed
+  bool is_servers_end_ = false;  // the server was the first to do so, and soon
   Timer resume_;
 };
 

@@ -133,7 +133,10 @@ void Forwarders::onReport(const Peer& peer, protocol::ReportMessage report) {
     sum.open += counts.open;
     sum.waiting += counts.waiting;
     // Otherwise the counter would fall again when a retired forwarder exits.
-    if (&peer == accepting_) sum.failed = counts.failed;
+    if (&peer != accepting_) continue;
+    sum.failed = counts.failed;
+    sum.connected = counts.connected;
+    sum.crossed = counts.crossed;
   }
   std::move(report.connections.begin(), report.connections.end(),
             std::back_inserter(result.connections));

@@ -56,7 +56,8 @@ Links::Links(Host& host, Supervisor& supervisor, Names& names, const Runs& runs,
 
 void Links::onTargetChanged(const std::string& target) {
   for (auto& [port, entry] : entries_)
-    if (entry.served.route.link.target == target) {
+    if (const protocol::Link& link = entry.served.route.link;
+        link.target == target || (link.service == target && !link.zone.empty())) {
       entry.has_endpoints = false;
       updateSoon();
     }
@@ -237,6 +238,9 @@ void Links::refresh(Entry& entry) {
     entry.served.route.ready.push_back(one.address);
     if (one.is_silent) entry.served.route.silent.push_back(one.address);
   }
+  const std::string* clients = link.zone.empty() ? nullptr : names_.shown(link.service);
+  entry.served.route.zones =
+      shareAmongZones(link, ready, parseShownEndpoints(clients != nullptr ? *clients : "[]"));
   entry.served.route.stopped = link.fails_if_stopped && endpoints != nullptr &&
                                stopped_at_[link.target] == names_.revisionOf(link.target) &&
                                !hasEndpoint(link, all);
@@ -272,6 +276,8 @@ void Links::status(const std::string& service,
           link.open = counts.open;
           link.waiting = counts.waiting;
           link.failed = counts.failed;
+          link.connected = counts.connected;
+          link.crossed = counts.crossed;
           if (link.problem.empty() && !survey.complete)
             link.problem = "the forwarder does not answer";
         }

@@ -68,6 +68,12 @@ struct JobRecord {
   std::optional<WallTime> running_since;
   JsonText last_run;  // a JobRun, or null
   std::optional<WallTime> missed_run{};
+  // The rest belongs to the run in progress.
+  std::vector<std::string> arguments{};  // see JobRunRequest
+  int failed_attempts = 0;
+  std::string last_failure{};
+  std::optional<WallTime> retry_at{};  // set between two attempts
+  int retrying_generation = 0;
   bool operator==(const JobRecord&) const = default;
 };
 

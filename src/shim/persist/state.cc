@@ -50,6 +50,9 @@ CCTL_FIELDS(GenerationRecord) {
 CCTL_FIELDS(JobRecord) {
   v("handled_until", m.handled_until), v.maybe("running_since", m.running_since);
   v("last_run", m.last_run), v.maybe("missed_run", m.missed_run);
+  v.maybe("arguments", m.arguments), v.maybe("failed_attempts", m.failed_attempts);
+  v.maybe("last_failure", m.last_failure), v.maybe("retry_at", m.retry_at);
+  v.maybe("retrying_generation", m.retrying_generation);
 }
 CCTL_FIELDS(InstanceRecord) {
   v("service", m.ref.service), v("index", m.ref.index), v("current", m.current);

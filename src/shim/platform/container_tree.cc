@@ -37,7 +37,9 @@ class ContainerTree final : public ProcessTree {
                 std::unique_ptr<ProcessTree> holder, EventSink sink)
       : host_(host), spec_(spec), holder_(std::move(holder)), sink_(std::move(sink)) {}
 
-  void start(Purpose purpose) override { holder_->start(purpose); }
+  void start(Purpose purpose, const std::vector<std::string>& arguments) override {
+    holder_->start(purpose, arguments);
+  }
   std::optional<on::Adopted> adopt(const ProcessRecord& process) override {
     // An older shim has left no note.
     const std::string name = containerNameOf(process.pid);

@@ -73,8 +73,8 @@ class HostTree final : public ProcessTree {
         output_(host, spec, std::move(log)),
         members_(host, id(), hasCgroup(), main_) {}
 
-  void start(Purpose purpose) override {
-    auto process = launch(purpose);
+  void start(Purpose purpose, const std::vector<std::string>& arguments) override {
+    auto process = launch(purpose, arguments);
     if (process) return sink_(on::Spawned{std::move(*process)});
     const Error& error = process.error();
     sink_(on::StartFailed{
@@ -287,9 +287,10 @@ class HostTree final : public ProcessTree {
                                                  fmt::join(*rewritten, ", "))});
   }
 
-  Result<ProcessRecord> launch(Purpose purpose) {
+  Result<ProcessRecord> launch(Purpose purpose, const std::vector<std::string>& arguments) {
     restoreConfigFiles();
-    const auto& argv = purpose == Purpose::kPreStart ? spec_.pre_start->argv : spec_.argv;
+    auto argv = purpose == Purpose::kPreStart ? spec_.pre_start->argv : spec_.argv;
+    argv.append_range(arguments);
     CCTL_TRY(const Launch plan, planOnHost(host_, spec_, {purpose, argv}));
     if (!plan.release_file && !spec_.no_release && !spec_.container)
       sink_(on::Note{EventKind::kStart, plan.path + " is not part of the release: unverified"});

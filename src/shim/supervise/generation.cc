@@ -206,7 +206,7 @@ void Generation::perform(LifecycleAction& action) {
   Storage& storage = platform_.storage;
   const ActionCases cases{
       [&](act::Prepare& start) { prepare(start.cause); },
-      [&](act::Spawn& start) { tree_->start(start.purpose); },
+      [&](act::Spawn& start) { tree_->start(start.purpose, start.arguments); },
       [&](act::Check& check) { health_.run(check.checks); },
       [&](act::Diagnose&) { post(health_.diagnose()); },
       [&](act::FollowMain& main) { followMain(main.pid); },

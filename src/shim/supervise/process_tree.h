@@ -28,8 +28,8 @@ class ProcessTree {
   virtual ~ProcessTree() = default;
 
   // Sends Spawned or StartFailed, and later MainEnded. The PID slot is filled before the process
-  // runs.
-  virtual void start(Purpose purpose) = 0;
+  // runs. `arguments` follow those of the spec.
+  virtual void start(Purpose purpose, const std::vector<std::string>& arguments) = 0;
   // Takes over a process of an earlier supervisor. nullopt if it has ended.
   virtual std::optional<on::Adopted> adopt(const ProcessRecord& process) = 0;
   // For a process that ended unobserved: kills what it left. Only the newest owns the output.

@@ -5,6 +5,7 @@
 
 #include "model/core/names.h"
 #include "shim/decide/host_shutdown.h"
+#include "shim/decide/job_plan.h"
 #include "shim/decide/redaction.h"
 #include "shim/decide/status.h"
 #include "shim/supervise/backups.h"
@@ -265,6 +266,7 @@ void Supervisor::start(const protocol::StartRequest& request, Done<protocol::Sta
     return done(refuseStart(storage_, request.instance, request.caller, admitted.error()));
   Generation& chosen = **admitted;
   storage_.claimDirs(chosen.spec());
+  if (chosen.spec().schedule) inheritRuns(storage_.find(request.instance)->job, request);
   // A job's run that fell due during the wait is still started.
   if (chosen.spec().schedule && !chosen.spec().boot_waits && !was_in_handover &&
       chosen.record().waits)
@@ -292,7 +294,8 @@ void Supervisor::restart(const protocol::RestartRequest& request, Done<protocol:
   chosen.start(on::Restart{}, answerStartDurably(storage_, std::move(done)));
 }
 
-Result<WallTime> Supervisor::runJob(const InstanceRef& ref, const Caller& caller) {
+Result<WallTime> Supervisor::runJob(const protocol::JobRunRequest& request) {
+  const InstanceRef& ref = request.instance;
   CCTL_TRY(const InstanceRecord* instance, generations_->instance(ref));
   Generation* job = generations_->find({ref, instance->current});
   const std::string name = instanceName(ref);
@@ -300,12 +303,16 @@ Result<WallTime> Supervisor::runJob(const InstanceRef& ref, const Caller& caller
   if (instance->in_handover) return fail(Code::kRefused, "{} is being moved", name);
   if (const std::string why = guests_->whyClosed(job->spec()); !why.empty())
     return fail(Code::kRefused, "{} {}", name, why);
-  if (job->state().phase != Phase::kScheduled || job->situation().other_live != 0)
+  if (job->state().phase != Phase::kScheduled || job->situation().other_live != 0 ||
+      instance->job.retry_at)
     return fail(Code::kRefused, "{} has a run in progress", name);
+  if (!request.arguments.empty() && job->spec().argv.empty())
+    return fail(Code::kRefused, "{} has no `run`, so arguments would replace its image's command",
+                name);
   if (!job->spec().data_of.empty()) backups_->beforeCommand(job->spec().dataOwner());
-  journalRequest(storage_, job->id(), caller, "run now");
+  journalRequest(storage_, job->id(), request.caller, "run now");
   const WallTime now = platform_.loop.clock().wall();
-  job->post(on::RunJob{now});
+  job->post(on::RunJob{now, request.arguments});
   return now;
 }
 

@@ -12,6 +12,7 @@
 #include "protocol/instances.h"
 #include "protocol/pre_stop.h"
 #include "protocol/recheck.h"
+#include "protocol/runs.h"
 #include "shim/decide/generation_id.h"
 #include "shim/os/ports.h"
 #include "shim/os/running_instance.h"
@@ -55,8 +56,7 @@ class Supervisor {
   void preStop(const protocol::PreStopRequest& request, Done<protocol::Empty> done);
   void recheck(const protocol::RecheckRequest& request, Done<protocol::RecheckReply> done);
   // Starts a run of a scheduled job, and returns its start time.
-  [[nodiscard]] Result<WallTime> runJob(const protocol::InstanceRef& ref,
-                                        const protocol::Caller& caller);
+  [[nodiscard]] Result<WallTime> runJob(const protocol::JobRunRequest& request);
   void reconfigure(const protocol::ReconfigureRequest& request,
                    Done<protocol::ReconfigureReply> done);
   void fence(const protocol::FenceRequest& request, Done<protocol::Empty> done);

@@ -132,7 +132,7 @@ class FakeTree final : public ProcessTree {
   FakeTree(Machine& machine, EventLoop& loop, GenerationId id, EventSink sink)
       : machine_(machine), loop_(loop), id_(std::move(id)), sink_(std::move(sink)) {}
 
-  void start(Purpose purpose) override {
+  void start(Purpose purpose, const std::vector<std::string>& /*arguments*/) override {
     nowOrLater(machine_, loop_, start_, [this, purpose] { launch(purpose); });
   }
 

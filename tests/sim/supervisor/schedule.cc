@@ -142,7 +142,7 @@ class Session {
         if (ref.service == "db")
           return supervisor_.backups().request({ref, caller_},
                                                expect<protocol::BackupReply>("backup", ref));
-        std::ignore = supervisor_.runJob(ref, caller_);
+        std::ignore = supervisor_.runJob({ref, caller_});
         return;
       default:
         if (machine_.oneIn(3)) supervisor_.forget({ref, caller_}, expectStop("forget", ref));

@@ -1,0 +1,295 @@
+#include "model/place/rebalance.h"
+
+#include <algorithm>
+#include <cmath>
+#include <map>
+#include <memory>
+#include <queue>
+#include <string>
+#include <tuple>
+
+#include "model/config/master_service.h"
+
+namespace cctl {
+namespace {
+
+constexpr double kToleratedGap = 0.1 + 1e-9;  // between two shares; exactly ten points are tolerated
+
+// In this order, a move changes no load of an earlier kind.
+enum class LoadKind { kMemory, kCpu, kInstances };
+
+LoadKind loadKindOf(const Footprint& footprint) {
+  if (footprint.memory > 0) return LoadKind::kMemory;
+  return footprint.cpu > 0 ? LoadKind::kCpu : LoadKind::kInstances;
+}
+
+// With one more instance if `added` is set. nullopt if the host's size is unknown.
+std::optional<double> loadOf(const OccupiedHost& host, LoadKind kind,
+                             const Footprint* added = nullptr) {
+  Reserved reserved = host.reserved;
+  if (added != nullptr) reserved.add(*added, 1);
+  if (kind == LoadKind::kInstances) return reserved.instances;
+  const HostSize& size = host.condition.size;
+  const bool of_memory = kind == LoadKind::kMemory;
+  const double whole = of_memory ? static_cast<double>(size.memory) : size.cpus * 1000.0;
+  if (whole == 0) return std::nullopt;
+  return static_cast<double>(of_memory ? reserved.memory : reserved.cpu) / whole;
+}
+
+// Hosts by their load, and then by their position in the inventory.
+using HostsByLoad = std::set<std::pair<double, size_t>>;
+
+// The open hosts of one place, by their value of one `spread` label. Services share it, so a search
+// for a target usually ends at the first host of each value.
+struct TargetPool {
+  LoadKind kind = LoadKind::kInstances;
+  std::map<std::string, HostsByLoad> by_value{};
+  std::map<size_t, const std::string*> values{};  // by the host's position
+};
+
+struct BalancedService {
+  Footprint footprint{};
+  TargetPool* pool = nullptr;
+  std::unique_ptr<HostChooser> chooser{};
+  int round = 0;  // of its latest move
+};
+
+struct BalancedInstance {
+  InstanceId id;
+  size_t service = 0;
+  int first_round = 0;  // in which it may move again
+};
+
+struct BalancedHost {
+  HostName name;
+  const OccupiedHost* occupied = nullptr;
+  std::vector<BalancedInstance> movable{};  // those that have moved come last
+  std::vector<std::pair<LoadKind, HostsByLoad*>> listed_in{};
+  int first_round = 0;  // in which all that leaves it so far has left
+};
+
+class Rebalancer {
+ public:
+  Rebalancer(const Inventory& inventory, Occupancy occupancy)
+      : inventory_(inventory), occupancy_(std::move(occupancy)) {
+    for (const HostName& name : inventory.host_order) {
+      const HostCondition& state = occupancy_.conditionOf(name);
+      if (state.is_drained || state.is_down || state.is_silent) continue;
+      positions_[name] = hosts_.size();
+      hosts_.push_back({name, &occupancy_.host(name)});
+    }
+  }
+
+  void add(const MovableService& movable) {
+    const Manifest& manifest = *movable.manifest;
+    const Placement placement = occupancy_.placement(manifest.service);
+    for (const auto& [id, host] : placement)
+      if (const auto position = positions_.find(host);
+          position != positions_.end() && !movable.staying.contains(id.index))
+        hosts_[position->second].movable.push_back({id, services_.size()});
+    const Footprint& footprint = occupancy_.footprint(manifest.service);
+    const PlaceInput input{.inventory = inventory_,
+                           .manifest = manifest,
+                           .occupancy = occupancy_,
+                           .without_secrets = movable.without_secrets};
+    services_.push_back(
+        {footprint, &poolFor(manifest, loadKindOf(footprint)),
+         std::make_unique<HostChooser>(input, placement, HostChooser::WithoutHosts())});
+  }
+
+  std::vector<RebalanceMove> plan() {
+    for (size_t known = SIZE_MAX; known != moves_.size();) {
+      known = moves_.size();
+      for (const LoadKind kind : {LoadKind::kMemory, LoadKind::kCpu, LoadKind::kInstances}) {
+        sweep(kind, Aim::kSpread);
+        sweep(kind, Aim::kLoad);
+      }
+    }
+    return std::move(moves_);
+  }
+
+ private:
+  enum class Aim { kSpread, kLoad };
+  // Instances that agree in this find the same targets, or fewer if their host has a lower load.
+  using Search = std::tuple<size_t, const std::string*, Crowding>;
+
+  TargetPool& poolFor(const Manifest& manifest, LoadKind kind) {
+    const Place& place = manifest.place;
+    const auto [found, is_new] = pools_.try_emplace({place.group, place.spread, kind});
+    TargetPool& pool = found->second;
+    if (!is_new) return pool;
+    pool.kind = kind;
+    for (const HostName& name : eligibleHosts(inventory_, manifest)) {
+      const auto position = positions_.find(name);
+      if (position == positions_.end()) continue;
+      BalancedHost& host = hosts_[position->second];
+      auto& [value, listed] =
+          *pool.by_value.try_emplace(labelOf(inventory_, name, place.spread)).first;
+      pool.values[position->second] = &value;
+      if (const std::optional<double> load = loadOf(*host.occupied, kind)) {
+        listed.emplace(*load, position->second);
+        host.listed_in.emplace_back(kind, &listed);
+      }
+    }
+    return pool;
+  }
+
+  // Moves instances off the fullest host first, so that few move twice.
+  void sweep(LoadKind kind, Aim aim) {
+    std::priority_queue<std::pair<double, size_t>> fullest;
+    const auto enqueue = [&](size_t host) {
+      const std::optional<double> load = loadOf(*hosts_[host].occupied, kind);
+      if (load || aim == Aim::kSpread) fullest.emplace(load.value_or(0), host);
+    };
+    for (size_t host = 0; host < hosts_.size(); ++host) enqueue(host);
+    std::set<Search> in_vain;
+    while (!fullest.empty()) {
+      const size_t host = fullest.top().second;
+      fullest.pop();
+      if (moveOneOff(host, kind, aim, in_vain)) enqueue(host);
+    }
+  }
+
+  bool moveOneOff(size_t from, LoadKind kind, Aim aim, std::set<Search>& in_vain) {
+    const BalancedHost& host = hosts_[from];
+    for (size_t i = 0; i < host.movable.size(); ++i) {
+      BalancedService& service = services_[host.movable[i].service];
+      if (service.pool->kind != kind) continue;
+      const auto value = service.pool->values.find(from);
+      if (value == service.pool->values.end()) continue;  // `apply` moves it into its place
+      service.chooser->consider(host.name);
+      Crowding here = service.chooser->crowdingAt(host.name);
+      --here.on_label;
+      --here.on_host;
+      const Search search{host.movable[i].service, value->second, here};
+      if ((aim == Aim::kSpread && here == Crowding()) || in_vain.contains(search)) continue;
+      service.chooser->remove(host.name);
+      const std::optional<size_t> to = findTarget(service, from, here, aim);
+      service.chooser->add(host.name);
+      if (to) {
+        move(from, i, *to, aim);
+        return true;
+      }
+      in_vain.insert(search);
+    }
+    return false;
+  }
+
+  // The chooser does not count the instance that is to move.
+  std::optional<size_t> findTarget(BalancedService& service, size_t from, const Crowding& here,
+                                   Aim aim) {
+    const LoadKind kind = service.pool->kind;
+    const double own_load = loadOf(*hosts_[from].occupied, kind).value_or(0);
+    const double ceiling = aim == Aim::kLoad ? highestTargetLoad(from, kind, own_load) : HUGE_VAL;
+    std::optional<std::tuple<Crowding, double, size_t>> best;
+    for (const auto& [value, listed] : service.pool->by_value) {
+      const Crowding least{.on_label = service.chooser->countOnLabel(value)};
+      if (aim == Aim::kSpread ? least >= here : least > here) continue;
+      for (const auto& [load, to] : listed) {
+        if (load >= ceiling || (kind == LoadKind::kMemory && load >= 1)) break;
+        const BalancedHost& target = hosts_[to];
+        const double after = loadOf(*target.occupied, kind, &service.footprint).value_or(0);
+        if (to == from || (aim == Aim::kLoad && after >= own_load) ||
+            !accepts(service, target, after))
+          continue;
+        const Crowding there = service.chooser->crowdingAt(target.name);
+        if (aim == Aim::kSpread ? there >= here : there > here) continue;
+        if (const std::tuple found(there, after, to); !best || found < *best) best = found;
+        if (aim == Aim::kLoad || there == least) break;
+      }
+    }
+    return best.transform([](const auto& one) { return std::get<size_t>(one); });
+  }
+
+  double highestTargetLoad(size_t from, LoadKind kind, double own_load) const {
+    if (kind == LoadKind::kInstances) return own_load - 1;
+    return relieves(from, kind) ? own_load : own_load - kToleratedGap;
+  }
+
+  bool relieves(size_t from, LoadKind kind) const {
+    return kind == LoadKind::kMemory && hosts_[from].occupied->isOvercommitted();
+  }
+
+  // The occupancy may count more memory for the service than its manifest, as after an edit.
+  static bool accepts(BalancedService& service, const BalancedHost& target, double load_after) {
+    const uint64_t cpu = static_cast<uint64_t>(target.occupied->condition.size.cpus) * 1000;
+    if ((service.pool->kind == LoadKind::kMemory && load_after > 1) ||
+        (cpu > 0 && service.footprint.cpu > cpu))
+      return false;
+    service.chooser->consider(target.name);
+    return !service.chooser->checkHost(target.name) && service.chooser->hasRoom(target.name);
+  }
+
+  MoveReason reasonOf(size_t from, LoadKind kind, Aim aim) const {
+    if (aim == Aim::kSpread) return MoveReason::kSpread;
+    if (kind == LoadKind::kInstances) return MoveReason::kInstances;
+    return relieves(from, kind) ? MoveReason::kMemory : MoveReason::kShare;
+  }
+
+  void move(size_t from, size_t position, size_t to, Aim aim) {
+    BalancedHost& source = hosts_[from];
+    BalancedHost& target = hosts_[to];
+    BalancedInstance instance = source.movable[position];
+    BalancedService& service = services_[instance.service];
+    service.round = std::max({service.round, instance.first_round, target.first_round});
+    const Move step{instance.id, source.name, target.name};
+    moves_.push_back({step, reasonOf(from, service.pool->kind, aim), service.round});
+    instance.first_round = service.round + 1;
+    source.first_round = std::max(source.first_round, service.round + 1);
+    source.movable.erase(source.movable.begin() + static_cast<std::ptrdiff_t>(position));
+    target.movable.push_back(std::move(instance));
+    for (const size_t host : {from, to})
+      for (const auto& [kind, listed] : hosts_[host].listed_in) listed->erase(entryOf(host, kind));
+    occupancy_.move(step);
+    service.chooser->follow(step);
+    for (const size_t host : {from, to})
+      for (const auto& [kind, listed] : hosts_[host].listed_in) listed->insert(entryOf(host, kind));
+  }
+
+  std::pair<double, size_t> entryOf(size_t host, LoadKind kind) const {
+    return {loadOf(*hosts_[host].occupied, kind).value_or(0), host};
+  }
+
+  const Inventory& inventory_;
+  Occupancy occupancy_;
+  std::vector<BalancedHost> hosts_;  // the open ones
+  std::map<HostName, size_t> positions_;
+  std::map<std::tuple<std::string, std::string, LoadKind>, TargetPool> pools_;
+  std::vector<BalancedService> services_;
+  std::vector<RebalanceMove> moves_;
+};
+
+}  // namespace
+
+std::string_view whyImmovable(const Manifest& manifest) {
+  if (manifest.isGuest()) return "it stays with the data of another service";
+  if (manifest.stateful) return "it is stateful";
+  if (!manifest.place.count || manifest.service.str() == kMasterService)
+    return "its `place` pins it";
+  return manifest.isTask() ? "it is a task" : "";
+}
+
+std::string_view moveReasonName(MoveReason reason) {
+  switch (reason) {
+    case MoveReason::kSpread:
+      return "spread";
+    case MoveReason::kMemory:
+      return "memory";
+    case MoveReason::kShare:
+      return "share";
+    case MoveReason::kInstances:
+      return "instances";
+  }
+  return "";
+}
+
+std::vector<RebalanceMove> planRebalance(const Inventory& inventory,
+                                         std::span<const MovableService> services,
+                                         Occupancy occupancy) {
+  Rebalancer rebalancer(inventory, std::move(occupancy));
+  for (const MovableService& service : services)
+    if (whyImmovable(*service.manifest).empty()) rebalancer.add(service);
+  return rebalancer.plan();
+}
+
+}  // namespace cctl
