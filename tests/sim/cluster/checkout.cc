@@ -56,6 +56,7 @@ World makeBasicWorld() {
   }
   if (webHasLargeBatches()) world.editFile("services/web.yaml", "batch: 1, ", "");
   if (webHasHealthRules()) {
+    world.editFile("services/job.yaml", "count: 1", "count: 2");
     world.editFile("services/web.yaml", "{tcp: main}", "{tcp: main, interval: 1s}");
     world.editFile("services/web.yaml", "upgrade: {observe: 0s, ",
                    "restart: {memory: 1G}\nupgrade: {");

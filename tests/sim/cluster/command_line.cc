@@ -80,6 +80,7 @@ std::optional<Command> CommandLine::command(const Inventory* checkout) const {
   if (name == "retire") return retire(word(1), skip);
   if (name == "drain") return drain(word(1), ops::OnStuck::kLeave, skip);
   if (name == "undrain") return undrain(word(1), has("--back"));
+  if (name == "rebalance") return rebalance();
   if (name == "sync") return sync();
   if (name == "failover") return switchFailover(word(1) == "pause");
   return std::nullopt;

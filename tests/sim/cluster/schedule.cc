@@ -127,6 +127,8 @@ constexpr Pattern kHealthPatterns[] = {
     {1, "$ deploy web {v}{o}; wait 6000; crash host3 web"},
     {1, "$ drain {h}{o}; wait 9000; $ undrain {h} --back"},
     {1, "$ undrain {h} --back"},
+    {1, "$ drain {h}{o}; wait 9000; $ undrain {h}; wait 3000; $ rebalance"},
+    {1, "$ rebalance"},
 };
 
 constexpr Pattern kIncidentPatterns[] = {
