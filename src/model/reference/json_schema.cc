@@ -3,6 +3,9 @@
 namespace cctl {
 namespace {
 
+// A schema is longer than the standard requires compilers to support. GCC and clang have no limit.
+#pragma GCC diagnostic push
+#pragma GCC diagnostic ignored "-Woverlength-strings"
 constexpr std::string_view kClusterSchema =
 #include "model/reference/cluster.inc"
     ;
@@ -12,6 +15,7 @@ constexpr std::string_view kServiceSchema =
 constexpr std::string_view kPlaybookSchema =
 #include "model/reference/playbook.inc"
     ;
+#pragma GCC diagnostic pop
 
 }  // namespace
 

@@ -264,6 +264,22 @@ R"json({
          }
         ]
        },
+       "overcommit": {
+        "description": "Passes `--overcommit` to the command. Default: `false`.",
+        "anyOf": [
+         {
+          "type": [
+           "boolean",
+           "string"
+          ],
+          "pattern": "^(true|True|TRUE|false|False|FALSE)$"
+         },
+         {
+          "type": "string",
+          "pattern": "\\{\\{"
+         }
+        ]
+       },
        "skip_unreachable": {
         "description": "Passes `--skip-unreachable` to the command. Default: `false`.",
         "anyOf": [
@@ -383,6 +399,22 @@ R"json({
          "string",
          "number",
          "boolean"
+        ]
+       },
+       "overcommit": {
+        "description": "Passes `--overcommit` to the command. Default: `false`.",
+        "anyOf": [
+         {
+          "type": [
+           "boolean",
+           "string"
+          ],
+          "pattern": "^(true|True|TRUE|false|False|FALSE)$"
+         },
+         {
+          "type": "string",
+          "pattern": "\\{\\{"
+         }
         ]
        },
        "skip_unreachable": {
@@ -808,6 +840,22 @@ R"json({
          }
         ]
        },
+       "overcommit": {
+        "description": "Passes `--overcommit` to the command. Default: `false`.",
+        "anyOf": [
+         {
+          "type": [
+           "boolean",
+           "string"
+          ],
+          "pattern": "^(true|True|TRUE|false|False|FALSE)$"
+         },
+         {
+          "type": "string",
+          "pattern": "\\{\\{"
+         }
+        ]
+       },
        "skip_unreachable": {
         "description": "Passes `--skip-unreachable` to the command. Default: `false`.",
         "anyOf": [
@@ -872,6 +920,30 @@ R"json({
          "string",
          "number",
          "boolean"
+        ]
+       },
+       "run_wait": {
+        "description": "How long to wait for the run of a job, as `--run-wait`. Default: the job's `upgrade.drain` if that is written, or else `10m`.",
+        "type": [
+         "string",
+         "number",
+         "boolean"
+        ]
+       },
+       "overcommit": {
+        "description": "Passes `--overcommit` to the command. Default: `false`.",
+        "anyOf": [
+         {
+          "type": [
+           "boolean",
+           "string"
+          ],
+          "pattern": "^(true|True|TRUE|false|False|FALSE)$"
+         },
+         {
+          "type": "string",
+          "pattern": "\\{\\{"
+         }
         ]
        },
        "skip_unreachable": {
@@ -972,6 +1044,14 @@ R"json({
          }
         ]
        },
+       "run_wait": {
+        "description": "How long to wait for the run of a job, as `--run-wait`. Default: the job's `upgrade.drain` if that is written, or else `10m`.",
+        "type": [
+         "string",
+         "number",
+         "boolean"
+        ]
+       },
        "skip_unreachable": {
         "description": "Passes `--skip-unreachable` to the command. Default: `false`.",
         "anyOf": [
@@ -1068,6 +1148,21 @@ R"json({
           "type": "string",
           "pattern": "\\{\\{"
          }
+        ]
+       }
+      }
+     },
+     "rebalance": {
+      "description": "Evens out the hosts, and repairs spreads.",
+      "type": "object",
+      "additionalProperties": false,
+      "properties": {
+       "service": {
+        "description": "Moves only the instances of this service. Default: all services.",
+        "type": [
+         "string",
+         "number",
+         "boolean"
         ]
        }
       }

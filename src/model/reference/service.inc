@@ -111,6 +111,17 @@ R"json({
       "number",
       "boolean"
      ]
+    },
+    "apart": {
+     "description": "The services whose hosts this one avoids. It binds both ways, ranks after room and the spread, and excludes no host.",
+     "type": "array",
+     "items": {
+      "type": [
+       "string",
+       "number",
+       "boolean"
+      ]
+     }
     }
    }
   },
@@ -595,7 +606,7 @@ R"json({
    ]
   },
   "failover": {
-   "description": "Lets a master replace the instances of a host that is down. It is not allowed for a job or a stateful service. Default: `false`.",
+   "description": "Lets a master replace the instances of a host that is down. It is not allowed for a task or a stateful service. Default: `false`.",
    "anyOf": [
     {
      "type": [
@@ -654,6 +665,16 @@ R"json({
        "description": "The time after which a run is stopped and counts as failed, from 100ms to 30d. Default: no limit, or `10m` when a deploy runs a task.",
        "type": "string",
        "pattern": "^[0-9]+(ms|s|m|h|d)$"
+      },
+      "retries": {
+       "description": "The further attempts that a failed run gets. Only the last failure counts, and alerts. Default: `0`.",
+       "type": [
+        "integer",
+        "string"
+       ],
+       "minimum": 0,
+       "maximum": 100,
+       "pattern": "^(0|[1-9][0-9]*)$"
       }
      }
     }
@@ -1160,6 +1181,14 @@ R"json({
         ],
         "pattern": "^(true|True|TRUE|false|False|FALSE)$"
        },
+       "prefer": {
+        "description": "A host label, within whose value the connections stay. Both services need that label as their `place.spread`. Default: all ready instances count alike.",
+        "type": [
+         "string",
+         "number",
+         "boolean"
+        ]
+       },
        "ordered": {
         "description": "With `false`, the linked service does not count as listed in `depends_on`. Two services can then link to each other. Default: `true`.",
         "type": [
@@ -1519,7 +1548,7 @@ R"json({
    "pattern": "^(0o)?0*[0-7]{1,3}$"
   },
   "boot": {
-   "description": "Decides whether instances start when their host boots. Default: `start`.",
+   "description": "Decides whether instances start when their host boots. Default: `start`, or `wait` for a job with `failover`.",
    "enum": [
     "start",
     "wait"
@@ -1532,6 +1561,15 @@ R"json({
    "properties": {
     "memory": {
      "description": "The memory of all processes of the instance together, at least 1M. Placement fills hosts in proportion to these limits, and warns if they exceed a host's memory. Default: no limit.",
+     "type": [
+      "integer",
+      "string"
+     ],
+     "minimum": 0,
+     "pattern": "^[0-9]+[KMG]?$"
+    },
+    "reserve": {
+     "description": "The memory that placement counts for the instance, from 1M up to `memory`. It limits nothing. Default: `memory`, with a warning in place of the refusal.",
      "type": [
       "integer",
       "string"

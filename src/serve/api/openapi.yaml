@@ -333,11 +333,11 @@ paths:
         the service has no release, and takes `force`, `canary_only`, `run_hooks`, `version_only`, `without_data`,
         `accept_links` and `no_rollback`. rollback takes `version` or `change`, `interrupt` and `no_rollback`.
         restart, start and stop take `index` and `host`. migrate takes `index`, `from`, `to`, `without_data` and `accept_links`.
-        scale needs `count` or `reset`, and takes `without_data`. drain and undrain need `index`. All but undrain take
-        `skip_unreachable`, and all but start take `allow_degraded`.
+        scale needs `count` or `reset`, and takes `without_data`. drain and undrain need `index`. All but undrain and rebalance take
+        `skip_unreachable`, and all but start and rebalance take `allow_degraded`. deploy, scale and migrate take `overcommit`.
       parameters:
         - $ref: "#/components/parameters/name"
-        - {name: action, in: path, required: true, schema: {enum: [deploy, rollback, restart, start, stop, migrate, scale, drain, undrain]}}
+        - {name: action, in: path, required: true, schema: {enum: [deploy, rollback, restart, start, stop, migrate, scale, drain, undrain, rebalance]}}
         - $ref: "#/components/parameters/idempotencyKey"
         - $ref: "#/components/parameters/wait"
       requestBody: {$ref: "#/components/requestBodies/Action"}
@@ -353,6 +353,18 @@ paths:
       parameters:
         - $ref: "#/components/parameters/name"
         - {name: action, in: path, required: true, schema: {enum: [drain, undrain]}}
+        - $ref: "#/components/parameters/idempotencyKey"
+        - $ref: "#/components/parameters/wait"
+      requestBody: {$ref: "#/components/requestBodies/Action"}
+      responses:
+        "202": {$ref: "#/components/responses/Operation"}
+        default: {$ref: "#/components/responses/Error"}
+  /api/v1/cluster/{action}:
+    post:
+      summary: Even out the hosts
+      description: Needs the role operate. rebalance moves the instances of all services.
+      parameters:
+        - {name: action, in: path, required: true, schema: {enum: [rebalance]}}
         - $ref: "#/components/parameters/idempotencyKey"
         - $ref: "#/components/parameters/wait"
       requestBody: {$ref: "#/components/requestBodies/Action"}
@@ -494,6 +506,7 @@ components:
               without_data: {type: boolean}
               accept_links: {type: boolean}
               allow_degraded: {type: boolean}
+              overcommit: {type: boolean}
               duration: {type: string, description: Such as 30m or 2h}
               event: {type: string}
               service: {type: string}
@@ -897,7 +910,7 @@ components:
         disk_used: {type: integer}
         disk_total: {type: integer}
         cpus: {type: integer, description: 0 until the host has answered}
-        memory_reserved: {type: integer, description: "The sum of `limits.memory` of its instances, as deployed"}
+        memory_reserved: {type: integer, description: "The sum of `limits.reserve`, or else `limits.memory`, of its instances, as deployed"}
         cpus_reserved: {type: number, description: "The sum of their `limits.cpu`"}
         without_memory_limit: {type: integer, description: The number of its instances without that limit}
         without_cpu_limit: {type: integer}
@@ -1133,7 +1146,7 @@ components:
             type: object
             required: [group, action, controls]
             properties:
-              group: {enum: [services, hosts, failover, alerts], description: The first part of its path}
+              group: {enum: [services, hosts, failover, alerts, cluster], description: The first part of its path}
               action: {type: string}
               controls:
                 type: array

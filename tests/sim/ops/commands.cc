@@ -6,6 +6,7 @@
 #include "ops/checkout/job_settings.h"
 #include "ops/commands/apply_inventory.h"
 #include "ops/commands/backup.h"
+#include "ops/commands/rebalance.h"
 #include "ops/commands/retire.h"
 #include "ops/commands/roll_out.h"
 #include "ops/commands/rollback.h"
@@ -230,6 +231,15 @@ Command drain(const ops::DrainRequest& request) {
             return ended(outcome->propagation, outcome->error,
                          outcome->failures.empty() &&
                              isComplete(static_cast<const ops::MigrateOutcome&>(*outcome)));
+          }};
+}
+
+Command rebalance() {
+  return {"rebalance", [](ops::Operation& operation) {
+            const auto outcome = ops::rebalance(operation, {});
+            if (!outcome) return refused(outcome.error());
+            return ended(outcome->propagation, outcome->error,
+                         isComplete(static_cast<const ops::MigrateOutcome&>(*outcome)));
           }};
 }
 

@@ -72,6 +72,7 @@ Command drain(const std::string& host, ops::OnStuck on_stuck = ops::OnStuck::kRe
               bool skip_unreachable = false);
 Command drain(const ops::DrainRequest& request);
 Command undrain(const std::string& host, bool back = false);
+Command rebalance();
 // Withdraws the host's endpoints and calls `clear`, which stands for the remote uninstall.
 Command unbootstrap(const std::string& host, const std::function<bool()>& clear);
 Command sync();

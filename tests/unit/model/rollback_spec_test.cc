@@ -12,7 +12,7 @@ namespace cctl {
 namespace {
 
 constexpr const char* kManifestsWithEveryKey[] = {
-    R"(place: {group: solvers, count: 2, spread: rack}
+    R"(place: {group: solvers, count: 2, spread: rack, apart: [db]}
 run: [bin/app, 1.10, "true", ""]
 workdir: data
 shared: [uploads]
@@ -40,7 +40,7 @@ capabilities: [net_bind_service]
 umask: 027
 boot: start
 limits: {memory: 1G, cpu: 0.5, nofile: 1024, nproc: 100, core: unlimited, memlock: 1M, stack: 8M, nice: -1, cpus: 0-1,
-         oom_score: 1}
+         oom_score: 1, reserve: 512M}
 health:
   start_timeout: 1m
   ready: {http: "main:/", host: a.test, status: 200, timeout: 1s, interval: 5s}
@@ -76,6 +76,10 @@ backup: {schedule: {cron: "@hourly", timezone: UTC, timeout: 1h}, keep: 7d, dump
          check: never, verify: "@weekly", omit: [rows/cache]}
 )",
     "place: {hosts: [host1]}\nimage: true\nnetwork: host\nstateful: false\nvolumes: {cache: /c}\n",
+    R"(place: {group: solvers, count: 2, spread: rack}
+run: [a]
+connect: {near: {service: index, prefer: rack}}
+)",
     "run: [a]\ndata_of: db\n",
     R"(place: {hosts: [host1]}
 image: true
@@ -86,7 +90,7 @@ backup: {database: postgres}
     R"(place: {hosts: [host1]}
 release: none
 run: [/bin/report]
-schedule: {cron: "30 2 * * *", timezone: UTC, timeout: 1h}
+schedule: {cron: "30 2 * * *", timezone: UTC, timeout: 1h, retries: 2}
 failover: false
 secrets_from: {command: [sops, -d, all.env]}
 )",
@@ -119,6 +123,8 @@ Inventory inventoryWithApp(const std::string& keys) {
             "ingress: {hosts: host4}\nbackups: {repository: /b, env: {RESTIC_PASSWORD: 007}}\n"},
        {"inv/services/db.yaml",
         "service: db\nplace: {hosts: [host1]}\nrun: [db]\nstateful: true\nports: {main: auto}\n"},
+       {"inv/services/index.yaml",
+        "service: index\nplace: {group: solvers, spread: rack}\nrun: [a]\nports: {main: auto}\n"},
        {"inv/services/app.yaml", "service: app\n" + keys},
        {"inv/templates/page", "Back soon\n"}}));
 }

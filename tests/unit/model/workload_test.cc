@@ -81,7 +81,10 @@ TEST_CASE("workload: a wrong value is one error at its line and column") {
       {"schedule: {cron: '@daily', timeout: ^soon}", "schedule.timeout"},
       {"schedule: '@daily'\nports: ^{a: auto}", "ports does not apply to a job"},
       {"schedule: '@daily'\nhealth: ^{ready: {notify: true}}", "health does not apply to a job"},
-      {"schedule: '@daily'\nfailover: ^true", "a job cannot fail over"},
+      {"schedule: '@deploy'\nfailover: ^true", "a task runs only during a deploy"},
+      {"schedule: {cron: '@daily', retries: ^-1}", "schedule.retries"},
+      {"schedule: ^{cron: '@deploy', retries: 1}", "schedule.retries does not apply to a task"},
+      {"limits: {memory: 1G, reserve: ^2G}", "is more than the instance may use"},
       {"stateful: ^yes", "stateful: \"yes\" is not one of true, false"},
       {"stateful: true\nfailover: ^{after: 5s}", "a stateful service cannot fail over"},
       {"schedule: '@daily'\nupgrade: {order: ^start-first}", "would run two processes"},
@@ -109,9 +112,8 @@ TEST_CASE("workload: a wrong value is one error at its line and column") {
     fixture::checkMarkedProblem(fixture::kCluster, kHead + one.first, one.second);
 }
 
-TEST_CASE("workload: a job has one instance and no dependent service") {
-  for (const char* place : {"{group: solvers, count: 2}", "{group: solvers, per_host: 1}",
-                            "{hosts: [host1, host2]}", "{hosts: [host1], per_host: 2}"})
+TEST_CASE("workload: a job has one instance or shards, and no dependent service") {
+  for (const char* place : {"{group: solvers, per_host: 1}", "{hosts: [host1, host2]}", "{hosts: [host1], per_host: 2}"})
     fixture::checkMarkedProblem(
         fixture::kCluster,
         fmt::format("service: app\nrun: [a]\nschedule: '@daily'\nplace: ^{}", place),

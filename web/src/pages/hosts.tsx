@@ -1,5 +1,6 @@
 import { drain, moveBack, undrain } from "../actions/action";
 import { ActionButton } from "../actions/button";
+import { RebalanceButton } from "../actions/rebalance";
 import { pathOf, url } from "../api/client";
 import { anyChange } from "../api/live";
 import { useResource } from "../api/resource";
@@ -107,7 +108,7 @@ export function HostsPage() {
     url("hosts", { q, offset, limit: PAGE_SIZE }), REFRESH);
   return (
     <>
-      <PageHeader title="Hosts" />
+      <PageHeader title="Hosts"><RebalanceButton /></PageHeader>
       {hosts.data?.host_loss && <HostLossAnswer loss={hosts.data.host_loss} />}
       <Card title={q ? "Matching hosts" : "All hosts"} note={hosts.data && integer(hosts.data.total)}
         tools={<Search label="Search hosts" value={q} onInput={setQ} />}>

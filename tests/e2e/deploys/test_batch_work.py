@@ -1,0 +1,111 @@
+"""Jobs with shards, retries, arguments and failover, and what a drain does to their runs."""
+
+import unittest
+
+from failover_case import FAILOVER, FailureCase
+from harness import SharedCluster, variants, wait_for
+
+# Its first attempt fails if it is shard 1, and every attempt waits for the file `go`.
+SHARD = """#!/bin/sh
+name=/tmp/NAME
+echo "shard $*"
+if [ "$1" = 1 ] && mkdir "$name.failed" 2>/dev/null; then exit 3; fi
+touch "$name.begun.$1"
+until [ -e "$name.go" ]; do sleep 0.05; done
+touch "$name.done.$1"
+"""
+JOB = """
+service: {name}
+place: {{group: all, count: {count}}}
+run: [bin/shard, "{{{{instance.index}}}}", "{{{{instance.count}}}}"]
+schedule: {{cron: "0 0 1 1 *", retries: {retries}}}
+"""
+
+
+def deploy_job(c, name, count, retries=0, more=""):
+    c.manifest(name, JOB.format(name=name, count=count, retries=retries) + more)
+    c.release(name, "1", {"bin/shard": SHARD.replace("NAME", name)})
+    c.run("deploy", name, "1")
+
+
+class BatchWork(SharedCluster):
+    HOSTS, SHARDS = variants((3, 4), (6, 20))[-1]
+
+    def marked(self, name, mark):
+        return sorted(int(path.suffix[1:]) for host in range(1, self.HOSTS + 1)
+                      for path in (self.c.bed.live_root(host) / "tmp").glob(f"{name}.{mark}.*"))
+
+    def release_runs(self, name):
+        for host in range(1, self.HOSTS + 1):
+            self.c.bed.exec(host, "touch", f"/tmp/{name}.go")
+
+    def results(self, name):
+        return [one["job"].get("last_run") for one in self.c.instances(name).values()]
+
+    def problems(self, name):
+        return [(one["kind"], one["index"]) for one in self.c.json("status", name, check=(0, 2))["problems"]]
+
+    def test_shards_finish_through_a_failed_attempt_a_killed_client_and_a_drain(self):
+        deploy_job(self.c, "sum", self.SHARDS, retries=1)
+        everyone = list(range(self.SHARDS))
+        client = self.c.start("start", "sum", "--now", "--", "-x", "[a,b]")
+        self.assertTrue(any(f"shard 0 {self.SHARDS} -x [a,b]" in line for line in client.stdout))
+        client.kill()
+        client.communicate()
+        wait_for(lambda: self.marked("sum", "begun") == everyone, what="the second attempt")
+
+        drain = self.c.start("drain", "host1", "--yes", "--verbose")
+        self.addCleanup(self.c.run, "undrain", "host1")
+        self.assertTrue(any("waiting up to 10m for its run" in line for line in drain.stderr))
+        self.release_runs("sum")
+        drain.communicate()
+        self.assertEqual(drain.returncode, 0)
+        wait_for(lambda: all(self.results("sum")), what="all results")
+        self.assertEqual([one["succeeded"] for one in self.results("sum")], [True] * self.SHARDS)
+        self.assertEqual(self.marked("sum", "done"), everyone)
+        self.assertEqual(self.problems("sum"), [])
+
+    def test_status_names_a_failed_shard_and_a_lower_count_removes_the_highest(self):
+        deploy_job(self.c, "part", 3)
+        self.release_runs("part")
+        runs = self.c.json("start", "part", "--now", check=2)["runs"]
+        self.assertEqual([(one["succeeded"], one["output"]) for one in runs],
+                         [(index != 1, [f"shard {index} 3"]) for index in range(3)])
+        self.assertEqual(self.problems("part"), [("instance", 1)])
+        self.c.edit("part", "count: 3", "count: 2")
+        self.c.run("apply", "part", "--yes")
+        self.assertEqual([one["output"] for one in self.c.json("start", "part", "--now")["runs"]],
+                         [["shard 0 2"], ["shard 1 2"]])
+
+    def test_a_run_that_a_move_ends_is_missed_until_one_succeeds(self):
+        deploy_job(self.c, "late", 1)
+        client = self.c.start("start", "late", "--now")
+        wait_for(lambda: self.marked("late", "begun"), what="the run")
+        self.c.run("migrate", "late/0", "--run-wait", "100ms")
+        client.communicate()
+        self.assertEqual(client.returncode, 2)
+        self.assertEqual(self.problems("late"), [("missed-run", 0)])
+        self.release_runs("late")
+        self.c.run("start", "late", "--now")
+        self.assertEqual(self.problems("late"), [])
+
+
+class JobFailover(FailureCase):
+    def test_a_job_fails_over_and_its_old_host_does_not_keep_it(self):
+        deploy_job(self.c, "sum", 1, more=FAILOVER)
+        self.c.run("migrate", "sum/0", "--to", "host3")
+        master = self.master()
+        self.c.bed.kill(3)
+        master.await_log("sum/0: failed over to host")
+        self.c.bed.boot(3)
+        self.await_states(master, {3: "up"})
+
+        def hosts():
+            return [one["host"] for one in self.c.json("status", "sum", check=None)["instances"]]
+
+        wait_for(lambda: hosts() == ["host1"], what="the removal of the old copy")
+        self.assertEqual(master.act("cluster/rebalance", dry_run=True)["result"]["moves"], [])
+
+
+if __name__ == "__main__":
+    unittest.main()
