@@ -201,6 +201,7 @@ class Planner {
     addWaves(reloads_, sizeOf(UpgradeOrder::kStopFirst), &Planner::addReload);
     cutter_.proves = nullptr;  // an update disturbs no process
     addWaves(updates_, {updates_.size()}, &Planner::addReload);
+    excuseDownInstances();
     if (input_.is_upgrade) observeFirstBatch(*input_.manifest, plan_);
     // A stateful service may have changed its data, which a rollback would not undo.
     if ((input_.is_upgrade || (input_.force && serving)) && !input_.is_known_good &&
@@ -268,7 +269,7 @@ class Planner {
       plan_.kept.push_back(placed.instance);
       plan_.kept_running.push_back(*main);
     } else if (canReload(main)) {
-      if (main->difference.shim_only)
+      if (main->difference.isUpdate())
         updates_.push_back({placed, {}, "update, without a restart", false, main});
       else
         reloads_.push_back({placed, {}, "reload", false, main});
@@ -293,8 +294,19 @@ class Planner {
 
   bool canReload(const ObservedInstance* main) const {
     return main && main->ready && main->current && !input_.force &&
-           (main->difference.shim_only ||
-            (input_.manifest->reload && main->difference.config_only));
+           (main->difference.isUpdate() ||
+            (input_.manifest->reload && main->difference.takes == Takes::kReload));
+  }
+
+  // An instance that is down cannot try new settings, so it must not keep them from those that can.
+  void excuseDownInstances() {
+    const auto is_down = [&](const InstanceId& id) {
+      return input_.before.down.contains(id) || input_.before.lapsed.contains(id);
+    };
+    if (std::ranges::all_of(updates_, [&](const Change& one) { return is_down(idOf(one)); }))
+      return;
+    for (const ObservedInstance& one : input_.observed)
+      if (one.current && one.difference.isUpdate() && is_down(one.id)) plan_.excused.insert(one.id);
   }
 
   // The registry's placement says where the data is. A generation on any other host is left from an
@@ -461,7 +473,7 @@ class Planner {
     for (const Change& one : std::exchange(reloads_, {})) to_inform_.push_back(*one.reloads);
     for (const Change& one : replacements_) plan_.uninformed.push_back(idOf(one));
     for (const ObservedInstance& one : input_.peers)
-      if (canReload(&one) && !one.difference.shim_only)
+      if (canReload(&one) && !one.difference.isUpdate())
         to_inform_.push_back(one);
       else if (!one.up_to_date)
         plan_.uninformed.push_back(one.id);
@@ -487,7 +499,7 @@ class Planner {
     ReloadStep reload{{}, !input_.is_known_good};
     for (const Change& change : changes) reload.items.push_back(*change.reloads);
     wave.steps = {reload};
-    if (!reload.items.front().difference.shim_only)
+    if (!reload.items.front().difference.isUpdate())
       wave.steps.emplace_back(observeReloaded(instancesOf(reload.items), observe({}).duration));
   }
 

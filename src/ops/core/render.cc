@@ -18,7 +18,6 @@
 #include "protocol/containers.h"
 #include "protocol/frame.h"
 #include "protocol/links.h"
-#include "protocol/tmp_dir.h"
 #include "registry/acceptor.h"
 
 namespace cctl::ops {
@@ -286,6 +285,13 @@ static Result<OneOffRendering> renderWithHooks(const HostConnection& host,
     }
   }
   if (input.members != nullptr) render.members = *input.members;
+  if (input.peers != nullptr) {
+    render.peers = *input.peers;
+    if (Json facts = Json::parse(render.facts, nullptr, false); facts.is_object()) {
+      facts.erase("peers");
+      render.facts = dumpJson(facts);
+    }
+  }
   CCTL_TRY(auto links, linksFor(host, {*input.inventory, *input.manifest, *input.endpoints,
                                        input.facts, input.known_links}));
   for (const protocol::Link& link : links)
@@ -322,6 +328,11 @@ static Result<OneOffRendering> renderWithHooks(const HostConnection& host,
   spec.private_files = !secretsInFacts(spec.facts).empty();
   if (input.manifest->backup && input.context != nullptr) {
     CCTL_TRY(spec.backup, encodeBackup(input, rendered));
+  } else if (input.known_backup != nullptr && input.manifest->backup &&
+             input.manifest->backup->database.empty()) {
+    spec.backup = *input.known_backup;
+    spec.backup->dump = rendered.dump;
+    spec.backup->load = rendered.load;
   }
   storeLinks(std::move(links), spec);
   CCTL_CHECK(checkGenerationSize(spec));
@@ -391,7 +402,7 @@ Result<Difference> compareWithToday(const HostConnection& host, const Generation
   Difference found = differenceOf(running, fresh);
   for (const ConfigFile& file : input.manifest->config)
     if (!file.reloads && std::ranges::count(found.files, file.path, &FileDifference::path) > 0)
-      found.config_only = false;
+      found.takes = Takes::kNewProcess;
   return found;
 }
 

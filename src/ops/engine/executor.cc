@@ -209,7 +209,12 @@ Result<std::optional<Shortfall>> executeSteps(const Execution& run, const Wave& 
 Result<void> containSetbacks(const Execution& run, Progress& progress, bool is_end,
                              std::optional<size_t> sample = {}) {
   if (!run.policy.is_supervised) return {};
+  std::vector<InstanceFailure> unconfirmed;
+  if (is_end) {
+    CCTL_TRY(unconfirmed, confirmReadiness(run, progress));
+  }
   auto [failures, has_lapse] = findSetbacks(run, progress, sample);
+  if (failures.empty()) failures = std::move(unconfirmed);
   std::vector<InstanceFailure> late;
   if (failures.empty() && has_lapse && progress.heeds_lapses) {
     CCTL_TRY(LastingLapses lapses, awaitEndOfLapses(run, progress, is_end));
@@ -330,6 +335,7 @@ Result<void> awaitMembers(const Execution& run, Plan& plan, size_t next, Progres
 Result<void> executeAll(const Execution& run, Plan plan, Progress& progress) {
   progress.first_there.insert(plan.first_there.begin(), plan.first_there.end());
   progress.pre_stops = plan.pre_stops;
+  progress.excused = plan.excused;
   progress.is_undoable = false;
   // A failover runs one plan per instance, and restores no endpoints.
   if (run.lease != nullptr && !run.push_moved) CCTL_CHECK(observeBefore(run, plan, progress));

@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <csignal>
 
+#include "model/render/render.h"
 #include "ops/core/observe.h"
 #include "ops/data/data_presence.h"
 #include "ops/engine/steps.h"
@@ -13,12 +14,14 @@
 #include "ops/rendering/container_assets.h"
 #include "ops/rendering/container_network.h"
 #include "ops/rendering/render_context.h"
+#include "ops/rendering/renderings.h"
 #include "ops/runs/job_runs.h"
 #include "ops/serving/serving.h"
 #include "ops/serving_checks/peers.h"
 #include "ops/serving_checks/reload_checks.h"
 #include "ops/serving_checks/replica_set.h"
 #include "ops/state/data_owners.h"
+#include "protocol/generation_edits.h"
 #include "protocol/rendered_address.h"
 
 namespace cctl::ops {
@@ -47,7 +50,7 @@ void addAttempt(const InstanceId& id, Attempt attempt, Results& results) {
   if (attempt.failure) results.failures.push_back(std::move(*attempt.failure));
 }
 
-int reloadSignalOf(const ObservedInstance& one) { return one.difference.shim_only ? 0 : SIGHUP; }
+int reloadSignalOf(const ObservedInstance& one) { return one.difference.isUpdate() ? 0 : SIGHUP; }
 
 Result<protocol::StartReply> startNew(const Execution& run, const Placed& where,
                                       const std::vector<int>& avoid,
@@ -145,16 +148,24 @@ void warnOfLimits(const Execution& run,
                                                fmt::join(hosts, ", "), limit));
 }
 
-// The host is asked only if its address has changed since the rendering.
+// Empty for the host's address. The host is asked only if that has changed since the rendering.
 std::string boundAddressOf(const Execution& run, const Placed& where,
                            const protocol::GenerationSpec& spec) {
   const auto host = run.operation.fleet.await(where.host);
   if (!host || (*host)->published_address == protocol::renderedAddress(spec)) return "";
   if (const auto report = reportOf(run.operation.fleet, where.host, spec.service, nullptr))
     for (const protocol::InstanceStatus& status : report->instances)
-      if (status.index == spec.index && status.generation == spec.generation)
+      if (status.index == spec.index && status.generation == spec.generation &&
+          !status.bound_address.empty())
         return status.bound_address;
-  return "";
+  const auto at = [&](const std::string& address) {
+    return std::vector{readyEndpoint(where, address, Version(spec.version), spec.ports)};
+  };
+  const std::string rendered = protocol::renderedAddress(spec);
+  const bool stays =
+      !rendered.empty() &&
+      !checkNewAddresses(run.operation, at(rendered), at((*host)->published_address)).empty();
+  return stays ? rendered : "";
 }
 
 // What a start or restart of an existing generation came to.
@@ -177,6 +188,25 @@ Attempt attemptFrom(const Execution& run, const Placed& where,
   return {Running{where.host, reply->generation, Version(spec->version), spec->ports, 0, 0,
                   spec->schedule.has_value(), boundAddressOf(run, where, *spec),
                   spec->primary_probe}};
+}
+
+// A member that was stopped while another moved has the old list of `peers`. Its dependencies'
+// endpoints need nothing here, because a stopped instance follows them like a running one.
+Result<void> updatePeersOfStopped(const Execution& run, const OldGeneration& old) {
+  Operation& operation = run.operation;
+  if (run.lease == nullptr || !usesPeers(run.manifest(), run.setting.inventory->templates))
+    return {};
+  CCTL_TRY(const HostReport report,
+           reportOf(operation.fleet, old.host, run.service().str(), operation.cancel));
+  const auto* status = findGeneration(report.instances, old.id.index, old.generation);
+  if (status == nullptr || status->pid != 0) return {};
+  CCTL_TRY(const auto stored, generationOn(operation, old.place(), status->generation));
+  CCTL_TRY(const auto endpoints, endpointsFor(operation.registers, run.manifest()));
+  CCTL_TRY(const auto peers, placedPeers(operation, run.service()));
+  CCTL_TRY(const auto fresh,
+           renderAgain(operation, run.manifest(), old.host, stored, endpoints, &peers));
+  if (protocol::editBetween(stored, fresh).takes == Takes::kNothing) return {};
+  return run.effects.reconfigure(old.place(), fresh, 0);
 }
 
 Result<void> startOld(const Execution& run, const OldGeneration& old, const Progress& progress) {
@@ -274,6 +304,9 @@ StepResult perform(const Execution& run, const StartExistingStep& step, const Pr
       return {.error = error};
   std::vector<Attempt> attempts =
       attemptEach(run, step.items, run.operation.fleet.forks(), [&](const OldGeneration& old) {
+        if (const Result<void> updated = updatePeersOfStopped(run, old); !updated)
+          run.operation.events.warning(
+              old.id.text(), "may start with an old list of `peers`: " + updated.error().message);
         Attempt attempt =
             attemptFrom(run, old.place(),
                         run.effects.start(old.place(), old.generation, cancelWithoutLock(run)));
@@ -328,7 +361,7 @@ StepResult perform(const Execution& run, const ReloadStep& step, const Progress&
     Running running{one.host, one.generation, one.version, one.ports, one.restarts};
     running.is_reloaded = true;
     running.was_impaired =
-        one.is_impaired || (!one.difference.shim_only && failedRecheck(run, one.id, running));
+        one.is_impaired || (!one.difference.isUpdate() && failedRecheck(run, one.id, running));
     return running;
   });
   const auto previous = forEachOf<protocol::GenerationSpec>(
@@ -341,7 +374,7 @@ StepResult perform(const Execution& run, const ReloadStep& step, const Progress&
         CCTL_CHECK(run.effects.reconfigure(where, fresh, reloadSignalOf(one), step.tries_checks));
         run.operation.events.step(
             one.id.text(),
-            fmt::format("{} on {}", one.difference.shim_only ? "settings updated" : "reloaded",
+            fmt::format("{} on {}", one.difference.isUpdate() ? "settings updated" : "reloaded",
                         one.host));
         return running;
       });
@@ -365,7 +398,7 @@ StepResult perform(const Execution& run, const RevertStep& step, const Progress&
         const auto previous = progress.results.previous_configs.find(one.id);
         if (previous == progress.results.previous_configs.end()) return {};
         const Placed where{one.id, one.host};
-        if (one.difference.shim_only || readyFor(run.operation.fleet, where))
+        if (one.difference.isUpdate() || readyFor(run.operation.fleet, where))
           return run.effects.reconfigure(where, previous->second, reloadSignalOf(one));
         CCTL_TRY(const auto reply, run.effects.restart(where, &previous->second));
         if (reply.state == protocol::InstanceState::kReady) return {};

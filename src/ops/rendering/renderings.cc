@@ -6,15 +6,16 @@
 #include "ops/core/observe.h"
 #include "ops/plan/dependent_plan.h"
 #include "ops/rendering/render_context.h"
+#include "protocol/generation_edits.h"
 #include "protocol/needs.h"
-#include "protocol/shim_settings.h"
 
 namespace cctl::ops {
 
 Result<protocol::GenerationSpec> renderAgain(Operation& operation, const Manifest& manifest,
                                              const HostName& host,
                                              const protocol::GenerationSpec& running,
-                                             const EndpointsByService& endpoints) {
+                                             const EndpointsByService& endpoints,
+                                             const std::vector<PeerInstance>* peers) {
   RunSetting setting{&operation.inventory(), &manifest, Version(running.version),
                      running.release_digest};
   GenerationRequestInput input = setting.inputFor({manifest.service, running.index}, endpoints,
@@ -39,22 +40,14 @@ Result<protocol::GenerationSpec> renderAgain(Operation& operation, const Manifes
   CCTL_TRY(const MemberLists members,
            membersFor(operation, *input.inventory, *input.manifest, *input.endpoints));
   input.members = &members;
+  input.peers = peers;
+  if (running.backup && !running.backup->only_restores) input.known_backup = &*running.backup;
   CCTL_TRY(const HostConnection* connection, operation.fleet.await(host));
   CCTL_TRY(protocol::GenerationSpec fresh, renderGeneration(*connection, input));
   std::set<std::string> secrets(fresh.secrets.begin(), fresh.secrets.end());
   secrets.insert(running.secrets.begin(), running.secrets.end());
   fresh.secrets.assign(secrets.begin(), secrets.end());
-  fresh.backup = running.backup;
-  fresh.start_timeout = running.start_timeout;
-  const auto pre_stop = fresh.pre_stop;  // it may list endpoints
-  fresh = protocol::withShimSettings(std::move(fresh), running);
-  fresh.pre_stop = pre_stop;
-  return fresh;
-}
-
-bool seesTheSame(const protocol::GenerationSpec& a, const protocol::GenerationSpec& b) {
-  return a.config == b.config && a.argv == b.argv && a.env == b.env && a.check == b.check &&
-         a.reload == b.reload && a.pre_start == b.pre_start && a.pre_stop == b.pre_stop;
+  return protocol::withTextsOf(running, fresh);
 }
 
 Result<std::vector<Result<size_t>>> countChanges(Operation& operation, const Manifest& manifest,
@@ -71,8 +64,9 @@ Result<std::vector<Result<size_t>>> countChanges(Operation& operation, const Man
     for (const std::vector<Endpoint>& stage : stages) {
       endpoints[of] = stage;
       CCTL_TRY(auto next, renderAgain(operation, manifest, one.host, *spec, endpoints));
-      if (!seesTheSame(next, *spec) && (!restartsByDefault(manifest, of) ||
-                                        protocol::gainsEndpoint(given, next.needs, of.str()))) {
+      if (protocol::editBetween(*spec, next).takes > Takes::kUpdate &&
+          (!restartsByDefault(manifest, of) ||
+           protocol::gainsEndpoint(given, next.needs, of.str()))) {
         ++count;
         given = next.needs;
       }

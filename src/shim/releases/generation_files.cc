@@ -17,7 +17,7 @@
 #include "model/core/host_paths.h"
 #include "model/core/names.h"
 #include "model/core/tmp_dir_path.h"
-#include "protocol/tmp_dir.h"
+#include "protocol/generation_edits.h"
 #include "shim/data/own_account.h"
 #include "shim/data/volumes_mark.h"
 #include "shim/decide/link_check.h"
@@ -287,10 +287,7 @@ Result<void> writeConfigFile(const GenerationSpec& spec, const std::string& dir,
 
 // Twice: without it nobody could look after what runs. A loss of power can only tear the copy.
 Result<void> writeSpec(const std::string& dir, const GenerationSpec& spec) {
-  Json json = protocol::encode(spec);
-  if (spec.container) json["format"] = 2;         // an older shim would run its program on the host
-  if (!spec.data_of.empty()) json["format"] = 3;  // an older shim would give it an empty directory
-  const std::string text = dumpJsonPretty(json) + "\n";
+  const std::string text = dumpJsonPretty(protocol::encode(spec)) + "\n";
   CCTL_CHECK(replaceFile(paths::join(dir, kSpecCopy), text, 0600, Sync::kNo));
   return replaceFile(paths::join(dir, "spec.json"), text, 0600);
 }
