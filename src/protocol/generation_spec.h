@@ -163,7 +163,7 @@ struct GenerationSpec {
   std::vector<std::string> read_at_start{};   // dependencies whose endpoints it does not read again
   std::vector<std::string> internal_ports{};  // of a container; see PeersRequest
   Scheduling scheduling{};
-  std::optional<TimedCommand> pre_stop{};  // see protocol/pre_stop.h
+  std::optional<TimedCommand> pre_stop{};           // see protocol/pre_stop.h
   std::map<std::string, std::string> link_zones{};  // by the link's name; see Link::zone
   int job_retries = 0;                              // further attempts of a failed run
   // Only in a reply: the `needs` with which its process started, if they have changed since.

@@ -29,15 +29,12 @@ Json rebalanceJson(const ops::RebalanceOutcome& outcome, bool dry_run, int exit_
                      {"reason", moveReasonName(reason)}});
   Json skipped = Json::array();
   for (const auto& [instances, why] : outcome.staying)
-    for (const InstanceId& id : instances) skipped.push_back({{"instance", id.text()}, {"why", why}});
-  return {{"format", 1},
-          {"dry_run", dry_run},
-          {"moves", moves},
-          {"services", movesJson(outcome)},
-          {"skipped", skipped},
-          {"error", outcome.error ? Json(outcome.error->message) : Json()},
-          {"exit", exit_code},
-          {"milliseconds", outcome.took.count()}};
+    for (const InstanceId& id : instances)
+      skipped.push_back({{"instance", id.text()}, {"why", why}});
+  return {{"format", 1},        {"dry_run", dry_run},
+          {"moves", moves},     {"services", movesJson(outcome)},
+          {"skipped", skipped}, {"error", outcome.error ? Json(outcome.error->message) : Json()},
+          {"exit", exit_code},  {"milliseconds", outcome.took.count()}};
 }
 
 std::string rebalanceResult(const ops::RebalanceOutcome& outcome, bool dry_run) {
@@ -53,7 +50,8 @@ Result<int> runRebalance(Context& context, const RebalanceOptions& options) {
   if (!options.service.empty()) {
     CCTL_TRY(const Target target, targetNamed(context, options.service));
     if (target.index)
-      return fail(Code::kUsage, "name a service; 'clusterctl migrate {}' moves one instance", target);
+      return fail(Code::kUsage, "name a service; 'clusterctl migrate {}' moves one instance",
+                  target);
     CCTL_TRY(const Inventory* inventory, context.inventory());
     for (const ServiceName& service : target.services()) {
       CCTL_CHECK(asUsage(inventory->service(service.str())));
@@ -91,7 +89,8 @@ Run defineRebalance(CLI::App& app) {
 }  // namespace
 
 std::vector<Command> rebalanceCommands() {
-  return {{"rebalance", "Even out the hosts, and repair spreads", "Instances", defineRebalance, {}}};
+  return {
+      {"rebalance", "Even out the hosts, and repair spreads", "Instances", defineRebalance, {}}};
 }
 
 }  // namespace cctl::cli

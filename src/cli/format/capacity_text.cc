@@ -66,8 +66,8 @@ std::string costOfZone(const serve::ZoneRisk& zone) {
   if (!outcome.stuck.empty())
     parts.push_back(fmt::format("no host could take {}", foldNames(outcome.stuck)));
   if (!outcome.without_failover.empty())
-    parts.push_back(fmt::format("{} would be down without `failover`",
-                                foldNames(outcome.without_failover)));
+    parts.push_back(
+        fmt::format("{} would be down without `failover`", foldNames(outcome.without_failover)));
   return fmt::format("{}", fmt::join(parts, "; "));
 }
 

@@ -28,8 +28,7 @@ void keepPlacement(const Manifest& then, const Manifest& now, Json& keys) {
       then.container &&
       std::ranges::any_of(then.container->mounts, [](const auto& one) { return one.create; });
   if ((!then.isJob() || now.isJob()) && !(then.isTask() && now.place.count > 1) &&
-      !(then.isReplicaSet() && now.isGuest()) &&
-      (!creates_mount || now.place.hosts.size() == 1))
+      !(then.isReplicaSet() && now.isGuest()) && (!creates_mount || now.place.hosts.size() == 1))
     copyKey(today, "place", keys);
   const bool keeps_own_data =
       then.isReplicaSet() || (then.container && !then.container->volumes.empty() &&

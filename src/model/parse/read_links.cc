@@ -11,7 +11,8 @@
 namespace cctl {
 namespace {
 
-// SERVICE, or {service, port, instance, wait, wait_if_stopped, ordered, local_port, prefer, aliases}.
+// SERVICE, or {service, port, instance, wait, wait_if_stopped, ordered, local_port, prefer,
+// aliases}.
 std::optional<ServiceLink> readServiceLink(const Node::Member& member, Problems& problems) {
   const std::string what = "connect." + member.key;
   ServiceLink link{member.key, {}};

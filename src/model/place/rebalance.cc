@@ -13,7 +13,8 @@
 namespace cctl {
 namespace {
 
-constexpr double kToleratedGap = 0.1 + 1e-9;  // between two shares; exactly ten points are tolerated
+constexpr double kToleratedGap =
+    0.1 + 1e-9;  // between two shares; exactly ten points are tolerated
 
 // In this order, a move changes no load of an earlier kind.
 enum class LoadKind { kMemory, kCpu, kInstances };

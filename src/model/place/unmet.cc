@@ -46,9 +46,9 @@ std::optional<UnmetRule> findUnmetApart(const PlaceInput& input, const Placement
   if (hosts.empty()) return std::nullopt;
   for (const Placed& one : placement)
     if (hosts.contains(one.host)) unmet.misplaced.push_back(one);
-  unmet.text = fmt::format("`apart` is unmet: it shares {} with {}",
-                           foldNames(std::vector(hosts.begin(), hosts.end())),
-                           fmt::join(neighbors, ", "));
+  unmet.text =
+      fmt::format("`apart` is unmet: it shares {} with {}",
+                  foldNames(std::vector(hosts.begin(), hosts.end())), fmt::join(neighbors, ", "));
   return unmet;
 }
 

@@ -227,7 +227,8 @@ Result<void> checkJobCanLeave(Operation& operation, const WantedService& wanted,
   const auto host = operation.fleet.await(move.from);
   if (host || host.error().code == Code::kCancelled) return {};
   const std::string finding = fmt::format(
-      "{} cannot be reached, and may go on running {} until a master or 'clusterctl sync' reaches it",
+      "{} cannot be reached, and may go on running {} until a master or 'clusterctl sync' reaches "
+      "it",
       move.from, move.id);
   if (!operation.allows_degraded && !wanted.isRollback())
     return fail(Code::kRefused,

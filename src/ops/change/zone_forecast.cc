@@ -15,9 +15,11 @@ namespace {
 
 bool canRunOutOfRoom(const ServiceMap& services) {
   const auto manifests = std::views::values(services);
-  return std::ranges::any_of(manifests, [](const auto& one) { return !one.place.spread.empty(); }) &&
-         std::ranges::any_of(
-             manifests, [](const auto& one) { return one.failover && footprintOf(one).memory > 0; });
+  return std::ranges::any_of(manifests,
+                             [](const auto& one) { return !one.place.spread.empty(); }) &&
+         std::ranges::any_of(manifests, [](const auto& one) {
+           return one.failover && footprintOf(one).memory > 0;
+         });
 }
 
 // Returns whether that has changed a placement or a reservation.

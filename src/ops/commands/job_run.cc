@@ -27,10 +27,10 @@ struct FollowedRun {
 Result<WallTime> beginRun(Operation& operation, const Placed& where,
                           const std::vector<std::string>& arguments) {
   CCTL_TRY(HostConnection * host, operation.fleet.await(where.host));
-  CCTL_TRY(const auto begun,
-           host->shim->call<protocol::JobRunReply>(
-               protocol::JobRunRequest{operation.ref(where.instance), operation.caller(0), arguments},
-               Deadline::in(kRequestTimeout), operation.cancel));
+  CCTL_TRY(const auto begun, host->shim->call<protocol::JobRunReply>(
+                                 protocol::JobRunRequest{operation.ref(where.instance),
+                                                         operation.caller(0), arguments},
+                                 Deadline::in(kRequestTimeout), operation.cancel));
   return begun.started;
 }
 

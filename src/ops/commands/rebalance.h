@@ -1,7 +1,8 @@
 // `rebalance`: carries out the moves that model/place/rebalance.h plans, round by round.
 //
 // Before each round it observes the services that are to move. What must stay after all, such as a
-// job with a run or a service whose move a guard refuses, is skipped, and the rest is planned again.
+// job with a run or a service whose move a guard refuses, is skipped, and the rest is planned
+// again.
 #pragma once
 
 #include "model/place/rebalance.h"

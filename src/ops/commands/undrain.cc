@@ -137,7 +137,8 @@ Result<void> findMovesBack(Operation& operation, const UndrainRequest& request,
     for (const InstanceId& id : mark.moved)
       if (id.service == service) rules.returning.insert(id.index);
     for (const auto& [index, place] : all.at(service).placement)
-      if (awaited.contains(service) && !rules.returning.contains(index)) rules.staying.insert(index);
+      if (awaited.contains(service) && !rules.returning.contains(index))
+        rules.staying.insert(index);
     const Manifest& manifest = inventory.services.at(service);
     auto moves = movesTowards({.inventory = inventory,
                                .manifest = manifest,

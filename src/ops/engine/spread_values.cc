@@ -34,7 +34,8 @@ Result<void> repairSpreadValues(Operation& operation, const ServiceMap& deployed
         swap.items.push_back(one.instance);
     }
     if (swap.items.empty()) continue;
-    const Execution run(operation, Unfenced::kHealthOnly, plainSetting(operation, deployed, service));
+    const Execution run(operation, Unfenced::kHealthOnly,
+                        plainSetting(operation, deployed, service));
     const Progress progress = execute(run, planOf({std::move(swap)}));
     if (progress.error) return fail(*progress.error);
     has_changed |= progress.results.has_swapped;

@@ -66,10 +66,11 @@ Result<void> checkReservations(const Operation& operation, const ServiceName& se
                          humanSize(one.reserved));
   }
   if (missing == 0 || operation.allows_overcommit) return {};
-  return fail(Code::kRefused,
-              "{}: nothing was changed: {} of memory is missing for its `limits.reserve`:{}\nadd a "
-              "host, lower a reservation, make room with 'clusterctl rebalance', or pass --overcommit",
-              service, humanSize(missing), hosts);
+  return fail(
+      Code::kRefused,
+      "{}: nothing was changed: {} of memory is missing for its `limits.reserve`:{}\nadd a "
+      "host, lower a reservation, make room with 'clusterctl rebalance', or pass --overcommit",
+      service, humanSize(missing), hosts);
 }
 
 Result<void> warnOfUnmetRules(Operation& operation, const Inventory& inventory,
@@ -81,7 +82,8 @@ Result<void> warnOfUnmetRules(Operation& operation, const Inventory& inventory,
   if (unwanted.empty() && findUnmetRules(input, placement).empty()) return {};
   for (const ServiceName& other : unwanted) {
     CCTL_TRY(const Desired desired, readDesired(operation.registers, other));
-    for (const Placed& one : earlier.contains(other) ? earlier.at(other) : placementOf(other, desired))
+    for (const Placed& one :
+         earlier.contains(other) ? earlier.at(other) : placementOf(other, desired))
       occupancy.add(one);
   }
   CCTL_TRY(const std::set<HostName> drained, readDrained(operation.registers));

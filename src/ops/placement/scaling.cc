@@ -89,12 +89,13 @@ Result<Placement> chooseSurplus(const Snapshot& snapshot, const SurplusRules& ru
     const auto value = rules.spread.find(one.host);
     const bool is_spread = value != rules.spread.end();
     // Without `spread`, all instances share both counters, which then decide nothing.
-    candidates.push_back({one,
-                          {!named.contains(index), !open.isCanary(index),
-                           rules.must_leave.contains(index), uselessnessOf(standingOf(snapshot, one))},
-                          &++on_value[is_spread ? value->second : ""],
-                          &++on_host[is_spread ? one.host : HostName()],
-                          rules.preferred.contains(index)});
+    candidates.push_back(
+        {one,
+         {!named.contains(index), !open.isCanary(index), rules.must_leave.contains(index),
+          uselessnessOf(standingOf(snapshot, one))},
+         &++on_value[is_spread ? value->second : ""],
+         &++on_host[is_spread ? one.host : HostName()],
+         rules.preferred.contains(index)});
   }
   Placement surplus;
   while (candidates.size() > rules.count) {

@@ -5,8 +5,8 @@
 
 namespace cctl::ops {
 
-// Waits for the jobs' runs up to longestRunWait(), or until an interrupt. Returns the instances that
-// still have a run. In a handover, the jobs start no further run meanwhile.
+// Waits for the jobs' runs up to longestRunWait(), or until an interrupt. Returns the instances
+// that still have a run. In a handover, the jobs start no further run meanwhile.
 std::set<InstanceId> awaitJobRuns(const Execution& run, const std::vector<OldGeneration>& items,
                                   bool in_handover = false);
 

@@ -45,9 +45,10 @@ std::string disturbanceText(const DisturbedWork& work, const Manifest& manifest,
     return fmt::format("a run is in progress on {}, and this stops it", work.where.host);
   const bool is_option =
       command.run_wait || (command.vacates_hosts && !setsKey(manifest, "upgrade.drain"));
-  return fmt::format("a run is in progress on {}, and this stops it unless it finishes within {} ({})",
-                     work.where.host, formatDuration(longestRunWait(command, manifest)),
-                     is_option ? "--run-wait" : "`upgrade.drain`");
+  return fmt::format(
+      "a run is in progress on {}, and this stops it unless it finishes within {} ({})",
+      work.where.host, formatDuration(longestRunWait(command, manifest)),
+      is_option ? "--run-wait" : "`upgrade.drain`");
 }
 
 Result<void> checkDataUnused(const std::vector<ObservedInstance>& observed, const Placed& where) {

@@ -88,8 +88,7 @@ bool mayHaveUnmetRule(const ClusterSummary& summary, const Manifest& manifest,
     else if (summary.placed_unobserved.contains(other))
       others[other] = summary.placed_unobserved.at(other);
   if (manifest.place.spread.empty() && others.empty()) return false;
-  return !findUnmetRules({*cluster.inventory, manifest, Occupancy({}, others)}, placement)
-              .empty();
+  return !findUnmetRules({*cluster.inventory, manifest, Occupancy({}, others)}, placement).empty();
 }
 
 std::optional<ClusterProblem> problemOfUnmetRule(const ClusterSummary& summary,
@@ -152,9 +151,8 @@ ClusterProblems crowdingOf(const ClusterSummary& summary, const ServiceName& nam
   const ClusterSnapshot& cluster = *summary.snapshot;
   const ServiceSummary& service = summary.services.at(name);
   const Manifest* manifest = cluster.manifestOf(name);
-  if (manifest == nullptr || !manifest->place.count ||
-      service.health != ServiceHealth::kHealthy || service.desired == 0 ||
-      std::cmp_less(service.desired, service.instances.size()))
+  if (manifest == nullptr || !manifest->place.count || service.health != ServiceHealth::kHealthy ||
+      service.desired == 0 || std::cmp_less(service.desired, service.instances.size()))
     return {};
   const Placement placement = ops::placementOf(name, service.view->desired);
   const bool expects_copies = manifest->failover && service.desired > 1 && !manifest->isJob();
@@ -189,8 +187,9 @@ ClusterProblems overcommitProblems(const ClusterSummary& summary) {
     if (host.reserved.promised == 0 && !relieved->contains(name)) continue;
     problems.push_back(
         {.kind = ProblemKind::kOvercommitted,
-         .text = fmt::format("has {} of memory, but its instances reserve {}",
-                             humanSize(host.condition.size.memory), humanSize(host.reserved.memory)),
+         .text =
+             fmt::format("has {} of memory, but its instances reserve {}",
+                         humanSize(host.condition.size.memory), humanSize(host.reserved.memory)),
          .host = name.str(),
          .next = relieved->contains(name) ? ops::forImbalance() : ops::forLackOfRoom(),
          .alert = std::nullopt});

@@ -280,7 +280,7 @@ class ServiceProblems {
                         formatTime(job.last_run->started)),
             job.last_run->started, ops::forStoppedRun({name_, row.index}));
       else if (job.last_run && !job.last_run->succeeded &&
-          ops::currentTaskRun(desired(), status) == nullptr)
+               ops::currentTaskRun(desired(), status) == nullptr)
         add(ProblemKind::kInstance, "the last run failed: " + job.last_run->result,
             job.last_run->started, {readLogs(row.index)});
       // A master hears nothing of a run that hangs, so the `next_run` that it knows passes.

@@ -255,14 +255,12 @@ void addRunRequests(Router& router, const Parts& parts, Runs& runs, Links& links
   };
   router.add<protocol::RunInputRequest>(pass_to_run);
   router.add<protocol::RunResizeRequest>(pass_to_run);
-  router.add<protocol::JobRunRequest>([&](const protocol::JobRunRequest& request,
-                                          const Responder& responder) {
-    answer<protocol::JobRunReply>(responder)(
-        parts.supervisor.runJob(request).transform([](WallTime started) {
-          return protocol::JobRunReply{started};
-        }));
-    return KeptRequest();
-  });
+  router.add<protocol::JobRunRequest>(
+      [&](const protocol::JobRunRequest& request, const Responder& responder) {
+        answer<protocol::JobRunReply>(responder)(parts.supervisor.runJob(request).transform(
+            [](WallTime started) { return protocol::JobRunReply{started}; }));
+        return KeptRequest();
+      });
   router.add<protocol::RunRequest>(
       [&, with_input, task_logs](const protocol::RunRequest& request, const Responder& responder) {
         auto stream = std::make_shared<RunStream>(parts, runs, links, *task_logs, responder);

@@ -667,7 +667,7 @@ class LifecycleStep {
   void abandonRun(bool alerts, const std::string& result,
                   RunOutcome outcome = RunOutcome::kFailed) {
     if (!spec_.schedule || in_.other_live != 0) return;  // the run is another generation's
-    const std::string text = result;  // it may be a part of the record
+    const std::string text = result;                     // it may be a part of the record
     if (finishRun(job_, outcome, text, in_.wall) && alerts) journalFailedRun(text);
   }
 

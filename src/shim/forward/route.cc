@@ -141,8 +141,12 @@ void Route::checkTunnels() {
 }
 
 protocol::LinkCounts Route::counts() const {
-  return {link_.local_port, static_cast<int>(open_.size()), static_cast<int>(waiting_.size()),
-          failed_, connected_, crossed_};
+  return {link_.local_port,
+          static_cast<int>(open_.size()),
+          static_cast<int>(waiting_.size()),
+          failed_,
+          connected_,
+          crossed_};
 }
 
 void Route::listConnections(const std::set<std::string>& to, size_t most,

@@ -75,7 +75,7 @@ class Tunnel {
   std::optional<bool> was_served_;  // at the last check
   bool aborted_ = false;
   const SteadyTime began_ = loop_.now();
-  bool is_ending_ = false;  // either side has closed or failed
+  bool is_ending_ = false;       // either side has closed or failed
   bool is_servers_end_ = false;  // the server was the first to do so, and soon
   Timer resume_;
 };

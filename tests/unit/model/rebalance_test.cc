@@ -30,7 +30,9 @@ std::vector<RebalanceMove> planFor(const PlaceWorld& world, const Occupancy& occ
 
 PlaceWorld generateFleet(unsigned seed) {
   std::mt19937 random(seed);
-  const auto below = [&](int end) { return static_cast<int>(random() % static_cast<unsigned>(end)); };
+  const auto below = [&](int end) {
+    return static_cast<int>(random() % static_cast<unsigned>(end));
+  };
   std::vector<int> sizes(static_cast<size_t>(2 + below(9)));
   std::string zones;
   for (int& size : sizes) {

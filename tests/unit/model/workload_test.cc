@@ -113,7 +113,8 @@ TEST_CASE("workload: a wrong value is one error at its line and column") {
 }
 
 TEST_CASE("workload: a job has one instance or shards, and no dependent service") {
-  for (const char* place : {"{group: solvers, per_host: 1}", "{hosts: [host1, host2]}", "{hosts: [host1], per_host: 2}"})
+  for (const char* place : {"{group: solvers, per_host: 1}", "{hosts: [host1, host2]}",
+                            "{hosts: [host1], per_host: 2}"})
     fixture::checkMarkedProblem(
         fixture::kCluster,
         fmt::format("service: app\nrun: [a]\nschedule: '@daily'\nplace: ^{}", place),
