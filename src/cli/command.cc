@@ -7,7 +7,8 @@ namespace cctl::cli {
 std::vector<Command> commandTable() {
   std::vector<Command> table;
   for (auto part : {inventoryCommands(), hostCommands(),     doctorCommands(),   releaseCommands(),
-                    deployCommands(),    changeCommands(),   scaleCommands(),    moveCommands(), rebalanceCommands(),
+                    deployCommands(),    changeCommands(),   scaleCommands(),    moveCommands(),
+                    rebalanceCommands(),
                     planCommands(),      playCommands(),     statusCommands(),   watchCommands(),
                     nameCommands(),      tunnelCommands(),   registryCommands(), coreCommands(),
                     recordCommands(),    retireCommands(),   runCommands(),      dataCommands(),

@@ -273,7 +273,8 @@ Result<int> runDrain(Context& context, const DrainOptions& options) {
     if (options.stop || options.leave || options.keep_data || options.parallel > 0 ||
         options.without_data || options.accept_links || !options.run_wait.empty())
       return fail(onlyForHosts("--stop, --leave, --parallel, --run-wait and the options for data"));
-    return runOnInstance(context, ops::Action::kDrain, options.hosts.front(), options.skip_unreachable);
+    return runOnInstance(context, ops::Action::kDrain, options.hosts.front(),
+                         options.skip_unreachable);
   }
   ops::DrainRequest request;
   CCTL_TRY(const std::vector<HostName> hosts, drainedHosts(context, options.hosts));

@@ -181,11 +181,13 @@ class ServiceChecker {
         report(fmt::format("{} names itself", name), "remove it; its instances avoid each other");
       else if (other == nullptr && inventory_.applications.contains(name))
         report(fmt::format("{} is an application", name),
-               fmt::format("name its processes: {}", fmt::join(inventory_.processesOf(name), ", ")));
+               fmt::format("name its processes: {}",
+                           fmt::join(inventory_.processesOf(name), ", ")));
       else if (other == nullptr && services_read_)
         report(fmt::format("there is no service \"{}\"", name),
                spellingHint(name.str(), keysOf(inventory_.services), "remove it"));
-      else if (other != nullptr && (needsHostOf(manifest_, *other) || needsHostOf(*other, manifest_)))
+      else if (other != nullptr &&
+               (needsHostOf(manifest_, *other) || needsHostOf(*other, manifest_)))
         report(fmt::format("{} and {} must share a host, for `data_of` or a link to a local port",
                            manifest_.service, name),
                "remove it");

@@ -387,7 +387,8 @@ TemplateContext buildSharedScope(const RenderInput& input) {
   addPaths(input, scope);
   // `scale` changes the number of a service's instances without a new rendering.
   if (input.manifest->isJob())
-    (*scope["instance"].object())["count"] = std::to_string(input.manifest->place.count.value_or(1));
+    (*scope["instance"].object())["count"] =
+        std::to_string(input.manifest->place.count.value_or(1));
   if (!input.link_ports.empty()) scope["connect"] = linksObject(input);
   const Json facts = Json::parse(input.facts, nullptr, false);
   if (facts.contains("host")) scope["host"] = restoreVariables(facts.at("host"), {});

@@ -70,12 +70,6 @@ Footprint deployedFootprint(Placer& p, const Desired& desired) {
                            : p.operation.inventory().services.at(p.wanted.service));
 }
 
-// A shortage blocks no command that repairs the cluster or empties a host.
-bool mustFitReservations(const WantedService& wanted) {
-  if (wanted.isRollback() || wanted.restore) return false;
-  return !wanted.isMove() || wanted.isAddition() || wanted.action == "migrate";
-}
-
 // `after` has all instances of the service.
 Result<void> checkShortages(Placer& p, const Desired& desired, const Placement& after) {
   const Manifest& manifest = p.wanted.manifest();
@@ -93,7 +87,7 @@ Result<void> checkShortages(Placer& p, const Desired& desired, const Placement& 
   CCTL_TRY(Occupancy * occupancy, change.footprint.hasLimit() ? occupancyFor(p) : &disks);
   measureHosts(p.operation, hosts, *occupancy);
   std::vector<Shortage> shortages = findShortages(*occupancy, change);
-  if (mustFitReservations(p.wanted))
+  if (!p.wanted.isRollback() && !p.wanted.restore)
     CCTL_CHECK(checkReservations(p.operation, p.wanted.service, shortages));
   if (!shortages.empty() && change.footprint.hasLimit() && !p.wanted.isMove()) {
     measureHosts(p.operation, allHosts(p.operation.inventory()), *occupancy);
@@ -291,8 +285,8 @@ Result<NewPlacement> observePlacement(Operation& operation, const WantedService&
   const Placement whole =
       wanted.isMove() ? withMoved(placement.before, placement.after) : placement.after;
   CCTL_CHECK(checkShortages(placer, desired, whole));
-  // `rebalance` may need several rollouts for one service.
-  if (wanted.action != "rebalance" &&
+  // A later step of the same command may meet them.
+  if (!wanted.options.is_step &&
       (whole != placement.before ||
        specDigest(*wanted.inventory, wanted.manifest(), wanted.version) != desired.spec_digest))
     CCTL_CHECK(warnOfUnmetRules(operation, *wanted.inventory, wanted.manifest(), whole, earlier));

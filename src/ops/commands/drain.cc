@@ -198,6 +198,7 @@ Error unmark(Operation& operation, const HostName& host, const Error& why, Drain
 Result<DrainOutcome> drain(Operation& operation, const DrainRequest& request) {
   const MoveSettings settings{request, "drain", false, true};
   operation.vacates_hosts = true;
+  operation.allows_overcommit = true;  // a lack of room must not keep anything on the host
   operation.fleet.begin(allHosts(operation.inventory()), Need::kPlaced);
   CCTL_TRY(const auto lease, lockHost(operation, request.host, settings));
   CCTL_TRY(const HostMark before, readHostMark(operation.registers, request.host));

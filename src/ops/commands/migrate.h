@@ -53,7 +53,7 @@ struct UndrainRequest : ChangeOptions {
   HostName host{};
   bool back = false;  // returns what a drain or failover moved, and more for a better spread
   bool keep_data = false;  // but no stateful ones
-  std::vector<HostName> later{};  // the command opens these next, and leaves their instances to them
+  std::vector<HostName> later{};  // the command opens these next; their instances wait for them
 };
 
 struct UndrainOutcome : ChangeOutcome {

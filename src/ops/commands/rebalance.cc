@@ -36,7 +36,9 @@ std::string_view whyInstanceStays(const Snapshot& snapshot, const Placed& placed
 class Rebalancing {
  public:
   Rebalancing(Operation& operation, const RebalanceRequest& request)
-      : operation_(operation), request_(request), settings_{request, "rebalance", true, true} {}
+      : operation_(operation), request_(request), settings_{request, "rebalance", true, true} {
+    settings_.is_step = true;
+  }
 
   Result<RebalanceOutcome> run() {
     const Timer timer(operation_.runtime());
@@ -155,7 +157,7 @@ class Rebalancing {
 
   Operation& operation_;
   const RebalanceRequest& request_;
-  const MoveSettings settings_;
+  MoveSettings settings_;
   AllDesired all_;  // as of the latest plan
   std::set<InstanceId> staying_;
   RebalanceOutcome outcome_;

@@ -4,7 +4,7 @@
 #include "ops/change/carry_out.h"
 #include "ops/change/decide.h"
 #include "ops/change/observe.h"
-#include "ops/change/zone_forecast.h"
+#include "ops/commands/zone_forecast.h"
 #include "ops/ingress/ingress_rules.h"
 #include "ops/ingress/ingress_steps.h"
 #include "ops/ingress/page_visits.h"

@@ -153,6 +153,7 @@ Result<void> findMovesBack(Operation& operation, const UndrainRequest& request,
 
 Result<UndrainOutcome> openAndRefill(Operation& operation, const UndrainRequest& request) {
   const MoveSettings settings{request, "undrain", true};
+  operation.allows_overcommit = true;  // an instance may return from a host that is even fuller
   operation.fleet.begin(allHosts(operation.inventory()), Need::kPlaced);
   CCTL_TRY(const auto lease, lockHost(operation, request.host, settings));
   CCTL_TRY(const HostMark mark, readHostMark(operation.registers, request.host));

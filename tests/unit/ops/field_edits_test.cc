@@ -88,6 +88,8 @@ constexpr auto kFieldValues = std::to_array<FieldValues>({
     {"may_start_late", "true", "false"},
     {"saving_grace", "1", "2"},
     {"links_waiting_once", R"(["a"])", R"(["b"])"},
+    {"link_zones", R"({"a": "a"})", R"({"a": "b"})"},
+    {"job_retries", "1", "2"},
     {"read_at_start", R"(["a"])", R"(["b"])"},
     {"internal_ports", R"(["a"])", R"(["b"])"},
     {"nice", "1", "2"},
@@ -199,6 +201,8 @@ data_of: new (data_of)
 may_start_late: update (health checks)
 saving_grace: update (how it is stopped)
 links_waiting_once: update (links)
+link_zones: update (links)
+job_retries: update (retries)
 read_at_start: update (on_change)
 internal_ports: update (who may connect to its ports)
 nice: new (limits)

@@ -1,4 +1,4 @@
-#include "ops/change/zone_forecast.h"
+#include "ops/commands/zone_forecast.h"
 
 #include <algorithm>
 #include <ranges>
