@@ -445,7 +445,6 @@ CCTL_DESCRIBE(ShutdownRequest) {
 }
 CCTL_DESCRIBE(Empty) {}
 
-#undef CCTL_DESCRIBE
 
 }  // namespace cctl::protocol
 

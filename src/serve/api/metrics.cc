@@ -99,6 +99,10 @@ void addHostMetrics(const HostView& host, Exposition& out) {
 void addCapacityMetrics(const Capacity& capacity, Exposition& out) {
   out.add("can_lose_any_host", "Whether every service would outlast the loss of any one host.", "",
           capacity.critical.empty());
+  for (const ZoneRisk& zone : capacity.zones)
+    out.add("can_lose_zone", "Whether every service would outlast the loss of these hosts.",
+            metricLabel("label", zone.label) + "," + metricLabel("value", zone.value),
+            zone.canBeLost());
   for (const auto& [host, reserved] : capacity.reserved) {
     const std::string labels = metricLabel("host", host.str());
     out.add("host_memory_reserved_bytes", "The sum of the instances' memory limits.", labels,
