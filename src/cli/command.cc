@@ -8,6 +8,7 @@ std::vector<Command> commandTable() {
   std::vector<Command> table;
   for (auto part : {inventoryCommands(), hostCommands(),     doctorCommands(),   releaseCommands(),
                     deployCommands(),    changeCommands(),   scaleCommands(),    moveCommands(),
+                    rebalanceCommands(),
                     planCommands(),      playCommands(),     statusCommands(),   watchCommands(),
                     nameCommands(),      tunnelCommands(),   registryCommands(), coreCommands(),
                     recordCommands(),    retireCommands(),   runCommands(),      dataCommands(),

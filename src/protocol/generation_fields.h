@@ -9,8 +9,9 @@
 //
 // An edit of several fields takes the most that any of them takes. A variable, a secret or a
 // template counts as an edit of each text that uses it. A key that no row names is not part of a
-// generation, and so takes nothing: `place`, `upgrade`, `route`, `failover`, `hooks.pre_deploy`,
-// `hooks.post_deploy`. The exceptions, which depend on values, are below the table.
+// generation, and so takes nothing: `place`, `upgrade`, `route`, `failover`, `limits.reserve`,
+// `hooks.pre_deploy`, `hooks.post_deploy`. The exceptions, which depend on values, are below the
+// table.
 #pragma once
 
 #include <array>
@@ -64,6 +65,7 @@ inline constexpr std::array kFields{
   row<&Spec::log_keep>          (kUpdate,     "log limits"),                // logs.keep
   row<&Spec::log_mode>          (kUpdate,     "log mode"),                  // logs.mode
   row<&Spec::schedule>          (kNewProcess, "schedule"),                  // schedule
+  row<&Spec::job_retries>       (kUpdate,     "retries"),                   // schedule.retries
   row<&Spec::pre_start>         (kReload,     "pre_start hook", kRendered), // hooks.pre_start
   row<&Spec::pre_stop>          (kUpdate,     "pre_stop hook", kRendered),  // hooks.pre_stop
   row<&Spec::check>             (kReload,     "check", kRendered),          // check
@@ -77,6 +79,7 @@ inline constexpr std::array kFields{
   row<&Spec::udp_ports>         (kNewProcess, "port protocols"),            // ports.*.protocol
   row<&Spec::links>             (kNewProcess, "links"),                     // connect.*
   row<&Spec::links_waiting_once>(kUpdate,     "links"),                     // a default of connect.*
+  row<&Spec::link_zones>        (kUpdate,     "links"),                     // connect.*.prefer
   row<&Spec::read_at_start>     (kUpdate,     "on_change"),                 // a default of on_change
   row<&Spec::internal_ports>    (kUpdate,     "who may connect to its ports"),
   row<&Spec::container>         (kNewProcess, "container settings"),        // volumes, mounts, init, …

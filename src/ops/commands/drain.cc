@@ -29,6 +29,14 @@ std::string nameFilesThatPin(Operation& operation, const DrainRequest& request,
   return snapshot ? nameLeavingFiles(survey, manifest, where, snapshot->generations()) : "";
 }
 
+// Such a job would refuse its move, and must not keep the other services on the host.
+bool mayRunOnUnreachable(Operation& operation, const DrainRequest& request,
+                         const Manifest& manifest) {
+  return manifest.isJob() && !manifest.isTask() && !manifest.stateful && !manifest.isGuest() &&
+         manifest.place.count && request.skip_unreachable && !operation.allows_degraded &&
+         !operation.fleet.await(request.host);
+}
+
 // An interrupted drain may have noted an instance in `mark` without stopping it.
 void chooseMoves(Operation& operation, const DrainRequest& request, const HostMark& mark,
                  Occupancy& occupancy, const Manifest& manifest, const Desired& desired,
@@ -49,6 +57,12 @@ void chooseMoves(Operation& operation, const DrainRequest& request, const HostMa
     else if (const std::string files = nameFilesThatPin(operation, request, manifest, {id, host});
              !files.empty())
       outcome.stuck.push_back({id, fmt::format("{} stays with its files, such as {}", id, files)});
+    else if (mayRunOnUnreachable(operation, request, manifest))
+      outcome.failures.push_back(
+          {id, host,
+           fmt::format("not moved: {} cannot be reached, and may go on running the job; pass "
+                       "--allow-degraded if it may run twice",
+                       host)});
     else if (const Result<Move> move =
                  planMove(operation, occupancy, manifest, desired, {id, host}))
       moves.moves.push_back(*move);
@@ -63,6 +77,7 @@ Result<void> chooseAll(Operation& operation, const DrainRequest& request, const 
   CCTL_TRY(const AllDesired all, readAllDesired(operation.registers));
   CCTL_TRY(Occupancy occupancy, occupancyForMoves(operation, all));
   CCTL_CHECK(markUnreachable(operation, occupancy));
+  for (const HostName& host : request.leaving) occupancy.conditionOf(host).is_drained = true;
   const auto is_there = [&](const ServiceName& service) {
     return std::ranges::count(occupancy.placement(service), request.host, &Placed::host) > 0;
   };
@@ -199,6 +214,8 @@ Error unmark(Operation& operation, const HostName& host, const Error& why, Drain
 
 Result<DrainOutcome> drain(Operation& operation, const DrainRequest& request) {
   const MoveSettings settings{request, "drain", false, true};
+  operation.vacates_hosts = true;
+  operation.allows_overcommit = true;  // a lack of room must not keep anything on the host
   operation.fleet.begin(allHosts(operation.inventory()), Need::kPlaced);
   CCTL_TRY(const auto lease, lockHost(operation, request.host, settings));
   CCTL_TRY(const HostMark before, readHostMark(operation.registers, request.host));

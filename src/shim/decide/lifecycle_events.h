@@ -49,6 +49,7 @@ struct Stop {
 struct Kill {};
 struct RunJob {
   WallTime at;
+  std::vector<std::string> arguments{};
 };
 
 // Lifecycle::deadline has come.
@@ -159,6 +160,7 @@ struct Prepare {
 // Leads to Spawned or StartFailed.
 struct Spawn {
   Purpose purpose;
+  std::vector<std::string> arguments{};  // beyond those of the spec
 };
 struct Check {
   HealthChecks checks;
