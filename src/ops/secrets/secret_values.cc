@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "model/render/member_uses.h"
+#include "model/render/repository.h"
 #include "model/render/secret_uses.h"
 #include "ops/checkout/checkout.h"
 #include "ops/secrets/kept_values.h"
@@ -51,6 +53,26 @@ Result<std::optional<std::string>> readValueOfHost(Operation& operation, const s
   const std::lock_guard lock(operation.secrets.resolved->mutex);
   operation.secrets.resolved->of_hosts.emplace(source.text() + key, value.error());
   return std::nullopt;
+}
+
+// A manifest's `secrets_from` comes before the cluster's, but must not decide where root's restic
+// writes. Taking the cluster's value would give it to a service that means another secret.
+Result<void> checkBackupSecretStays(Operation& operation, const Manifest& manifest,
+                                    const std::string& name, const SecretSource& source,
+                                    const std::string& value) {
+  if (!manifest.backup || !manifest.secrets_from || source.kind != SecretSource::Kind::kEntry ||
+      !std::ranges::contains(membersNamedIn(repositoryTexts(manifest.backup->repository), "secret"),
+                             name))
+    return {};
+  SecretSource of_cluster = source;
+  of_cluster.collections.erase(of_cluster.collections.begin());
+  if (!of_cluster.collections.empty() && readSecret(operation, name, of_cluster) == value)
+    return {};
+  return fail(Code::kBadInput,
+              "{}: `backups` in cluster.yaml uses secret {}, which this manifest's `secrets_from` "
+              "({}) would replace; define that one in cluster.yaml, and remove or rename the "
+              "manifest's",
+              manifest.service, name, manifest.secrets_from->text());
 }
 
 }  // namespace
@@ -135,6 +157,7 @@ Result<SecretValues> secretsFor(Operation& operation, const Inventory& inventory
           manifest.service, name, source.text());
     auto value = readSecret(operation, name, source);
     if (!value) return fail(value.error().context(manifest.service.str()));
+    CCTL_CHECK(checkBackupSecretStays(operation, manifest, name, source, *value));
     if (from == SecretsFrom::kHosts)
       CCTL_CHECK(checkSecretsCurrent(operation, manifest.service, {{name, *value}}));
     values[name] = std::move(*value);
