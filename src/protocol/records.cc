@@ -21,7 +21,11 @@ CCTL_DESCRIBE(LogListRequest) { v.maybe("service", m.service); }
 CCTL_DESCRIBE(KeptLog) {
   v("instance", m.instance), v("written", m.written), v.maybe("can_mask", m.can_mask);
 }
-CCTL_DESCRIBE(LogListReply) { v("logs", m.logs); }
+static bool operator==(const Stay& a, const Stay& b) {
+  return a.instance == b.instance && a.until == b.until;
+}
+CCTL_DESCRIBE(Stay) { v("instance", m.instance), v("until", m.until); }
+CCTL_DESCRIBE(LogListReply) { v("logs", m.logs), v.maybe("stays", m.stays); }
 CCTL_DESCRIBE(DailyUse) {
   v("service", m.service), v("kind", m.kind), v("client", m.client), v("hours", m.hours);
   v("last", m.last);

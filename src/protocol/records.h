@@ -83,10 +83,16 @@ struct LogListRequest {
 struct KeptLog {
   InstanceRef instance;
   WallTime written{};     // for the last time
-  bool can_mask = false;  // the host has the instance, or that had no secrets
+  bool can_mask = false;  // the host still knows the secrets that it may contain
+};
+// An instance that the host has or had, with or without a log.
+struct Stay {
+  InstanceRef instance;
+  WallTime until{};
 };
 struct LogListReply {
   std::vector<KeptLog> logs{};
+  std::vector<Stay> stays{};
 };
 
 CCTL_DECLARE_REQUEST(SeriesRequest);

@@ -4,12 +4,10 @@
 
 #include "ops/core/probe.h"
 #include "ops/queries/host_records.h"
+#include "ops/queries/instance_past.h"
 
 namespace cctl::ops {
 namespace {
-
-// Allows for hosts whose clocks lag.
-constexpr Millis kLogTimeMargin = std::chrono::hours(1);
 
 // Empty without a quorum.
 Placement placedInstancesOf(Operation& operation, const Target& target) {
@@ -47,16 +45,12 @@ Result<Placement> reportedInstances(Operation& operation, const LogQuery& query,
 
 void addFormerLogs(Operation& operation, const LogQuery& query, const std::vector<HostName>& hosts,
                    LogSources& sources) {
-  const protocol::LogListRequest request{query.target ? query.target->filter() : ""};
-  for (const auto& [host, reply] :
-       askRecords<protocol::LogListReply>(operation, hosts, request, sources.unsearched))
-    for (const protocol::KeptLog& log : reply.logs) {
-      const Placed placed{{ServiceName(log.instance.service), log.instance.index}, host};
-      if (log.written + kLogTimeMargin >= query.since &&
-          std::ranges::count(sources.current, placed) == 0)
-        addIfCovered(query, placed,
-                     log.can_mask || !query.is_masked ? sources.former : sources.unmaskable);
-    }
+  const auto replies = askRecords<protocol::LogListReply>(
+      operation, hosts, requestForPastOf(query.target), sources.unsearched);
+  for (const InstanceStay& stay : staysSince(query.since, query.target, replies))
+    if (stay.has_log && !std::ranges::contains(sources.current, stay.where))
+      (stay.can_mask || !query.is_masked ? sources.former : sources.unmaskable)
+          .push_back(stay.where);
   for (const auto& [id, host] : sources.unmaskable)
     operation.events.warning(
         id.text(),

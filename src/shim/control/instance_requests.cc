@@ -143,16 +143,17 @@ KeptRequest onReconfigure(const Parts& parts, const ReconfigureRequest& request,
 
 std::vector<std::string> secretsInLogOf(const Parts& parts, const InstanceRef& ref) {
   std::vector<std::string> secrets = parts.supervisor.secretsOf(ref);
-  if (parts.supervisor.logOf(ref)) secrets.append_range(readPastSecrets(parts.host.root, ref));
+  secrets.append_range(readPastSecrets(parts.host.root, ref));
   return secrets;
 }
 
 KeptRequest onForget(const Parts& parts, const ForgetRequest& request, const Responder& responder) {
-  const bool is_plain =
-      parts.supervisor.logOf(request.instance) && secretsInLogOf(parts, request.instance).empty();
+  const std::shared_ptr<LogFile> log = parts.supervisor.logOf(request.instance);
+  const auto secrets = log ? secretsInLogOf(parts, request.instance) : std::vector<std::string>();
   parts.supervisor.forget(request, [=, &host = parts.host](const auto& reply) {
     if (reply) host.storage.forget(request.instance);
-    if (reply && is_plain) markLogAsPlain(host.root, request.instance);
+    if (reply && log) keepSecretsOfFormerLog(host.root, request.instance, secrets, *log);
+    if (reply) dropSecretsOfFormerLogs(parts, request.instance.service);
     // After a failure, the copy only keeps its name.
     if (reply && request.data_moved)
       std::ignore = setMovedDataAside(host.root, request.instance, host.loop.clock().wall());
@@ -167,11 +168,19 @@ KeptRequest onFence(const Parts& parts, const FenceRequest& request, const Respo
 }
 
 KeptRequest onLogs(const Parts& parts, const LogsRequest& request, const Responder& responder) {
-  const auto secrets = [parts, request] {
-    return request.masked ? secretsInLogOf(parts, request.instance) : std::vector<std::string>();
-  };
   auto log = parts.supervisor.logOf(request.instance);
   if (!log && request.former) log = openFormerLog(parts.host, request);
+  const auto current_secrets = [parts, request] {
+    return request.masked ? secretsInLogOf(parts, request.instance) : std::vector<std::string>();
+  };
+  // The host may drop secrets while the log is being read.
+  const auto secrets = [current_secrets,
+                        first = log ? current_secrets() : std::vector<std::string>()] {
+    std::vector<std::string> all = first;
+    for (std::string& one : current_secrets())
+      if (!std::ranges::contains(first, one)) all.push_back(std::move(one));
+    return all;
+  };
   if (log)
     return request.masked || request.searches() || request.window > 0
                ? beginLogSearch(parts.host, std::move(log), request, secrets, responder)

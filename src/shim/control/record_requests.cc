@@ -8,6 +8,7 @@
 #include "model/core/host_paths.h"
 #include "model/core/names.h"
 #include "shim/logs/log_file.h"
+#include "shim/logs/past_secrets.h"
 #include "shim/records/client_sources.h"
 
 namespace cctl::shim {
@@ -41,37 +42,44 @@ std::vector<std::string> namesIn(const std::string& dir) {
   return listDir(dir).value_or(std::vector<std::string>());
 }
 
-// nullopt if the instance has never written a line here.
-std::optional<WallTime> lastWriteOf(const std::string& root, const protocol::InstanceRef& ref) {
+std::optional<WallTime> lastChangeOf(const std::string& path) {
   struct stat info{};
-  if (!parseServiceName(ref.service) ||
-      ::lstat(paths::currentLog(root, ref.service, ref.index).c_str(), &info) != 0)
-    return std::nullopt;
+  if (::lstat(path.c_str(), &info) != 0) return std::nullopt;
   return WallTime(std::chrono::seconds(info.st_mtime + 1));
 }
 
-// The mark has the state of the log, so it is void once a later instance has written there.
-std::string plainLogMark(const std::string& root, const protocol::InstanceRef& ref) {
-  return paths::join(paths::instanceDir(root, ref.service, ref.index), "plain-log");
+// nullopt if the instance has never written a line here.
+std::optional<WallTime> lastWriteOf(const std::string& root, const protocol::InstanceRef& ref) {
+  if (!parseServiceName(ref.service)) return std::nullopt;
+  return lastChangeOf(paths::currentLog(root, ref.service, ref.index));
 }
 
-bool isPlainLog(const std::string& root, const protocol::InstanceRef& ref) {
-  return readFile(plainLogMark(root, ref)) ==
-         stampOf(paths::currentLog(root, ref.service, ref.index));
+// The directory of an instance stays when the instance moves or is removed.
+std::vector<protocol::InstanceRef> instancesOnDisk(const std::string& root,
+                                                   const std::string& service) {
+  std::vector<protocol::InstanceRef> found;
+  for (const std::string& name : namesIn(paths::instancesDir(root, service))) {
+    protocol::InstanceRef ref{service, -1};
+    std::from_chars(name.data(), name.data() + name.size(), ref.index);
+    if (name == std::to_string(ref.index)) found.push_back(std::move(ref));
+  }
+  return found;
 }
 
 KeptRequest onLogList(const Parts& parts, const protocol::LogListRequest& request,
                       const Responder& responder) {
   const std::string& root = parts.host.root;
+  const WallTime now = parts.host.loop.clock().wall();
   protocol::LogListReply reply;
   for (const std::string& service : namesIn(paths::servicesDir(root))) {
     if (!request.service.empty() && service != request.service) continue;
-    for (const std::string& name : namesIn(paths::instancesDir(root, service))) {
-      protocol::InstanceRef ref{service, -1};
-      std::from_chars(name.data(), name.data() + name.size(), ref.index);
-      if (name != std::to_string(ref.index)) continue;
+    for (const protocol::InstanceRef& ref : instancesOnDisk(root, service)) {
+      const bool is_here = parts.supervisor.logOf(ref) != nullptr;
+      // The removal of an instance deletes entries of its directory.
+      const auto left = lastChangeOf(paths::instanceDir(root, service, ref.index));
+      reply.stays.push_back({ref, is_here ? now : left.value_or(now)});
       if (const auto written = lastWriteOf(root, ref))
-        reply.logs.push_back({ref, *written, parts.supervisor.logOf(ref) || isPlainLog(root, ref)});
+        reply.logs.push_back({ref, *written, is_here || canMaskFormerLog(root, ref)});
     }
   }
   responder.reply(protocol::encodeReply(reply));
@@ -80,16 +88,18 @@ KeptRequest onLogList(const Parts& parts, const protocol::LogListRequest& reques
 
 }  // namespace
 
-void markLogAsPlain(const std::string& root, const protocol::InstanceRef& instance) {
-  if (lastWriteOf(root, instance))
-    (void)replaceFile(plainLogMark(root, instance),
-                      stampOf(paths::currentLog(root, instance.service, instance.index)), 0600,
-                      Sync::kNo);
+void dropSecretsOfFormerLogs(const Parts& parts, const std::string& service) {
+  const std::string& root = parts.host.root;
+  if (!parseServiceName(service) || exists(paths::serviceSecretsDir(root, service))) return;
+  for (const protocol::InstanceRef& ref : instancesOnDisk(root, service))
+    if (!parts.supervisor.logOf(ref) && !readPastSecrets(root, ref).empty())
+      std::ignore = removePastSecrets(root, ref);
 }
 
 std::shared_ptr<LogFile> openFormerLog(const Host& host, const protocol::LogsRequest& request) {
   const protocol::InstanceRef& instance = request.instance;
-  if (!lastWriteOf(host.root, instance) || (request.masked && !isPlainLog(host.root, instance)))
+  if (!lastWriteOf(host.root, instance) ||
+      (request.masked && !canMaskFormerLog(host.root, instance)))
     return nullptr;
   auto log = std::make_shared<LogFile>(paths::logDir(host.root, instance.service, instance.index),
                                        LogLimits{}, host.loop.clock());

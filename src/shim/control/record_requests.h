@@ -13,7 +13,8 @@ void addRecordRequests(Router& router, const Parts& parts, Records& records, Lin
 
 // Null if the host has no such log, or cannot mask it as the request asks.
 std::shared_ptr<LogFile> openFormerLog(const Host& host, const protocol::LogsRequest& request);
-// After an instance without secrets was removed: its log needs no masking.
-void markLogAsPlain(const std::string& root, const protocol::InstanceRef& instance);
+// The logs of a service's former instances keep their secrets only while the host stores that
+// service's secrets anyway. Call it after either may have changed.
+void dropSecretsOfFormerLogs(const Parts& parts, const std::string& service);
 
 }  // namespace cctl::shim

@@ -3,6 +3,7 @@
 #include "model/core/names.h"
 #include "protocol/file_list.h"
 #include "shim/control/file_reads.h"
+#include "shim/control/record_requests.h"
 #include "shim/control/room_requests.h"
 #include "shim/control/staging_requests.h"
 #include "shim/control/streams.h"
@@ -98,6 +99,7 @@ KeptRequest onPrune(const Parts& parts, const PruneRequest& request, const Respo
         parts.supervisor.discard(id);
     CCTL_TRY(PruneReply reply, prune(parts.host, request));
     CCTL_CHECK(pruneSecrets(parts.host.root, request));
+    if (!request.dry_run) dropSecretsOfFormerLogs(parts, request.service);
     return reply;
   };
   answer<PruneReply>(responder)(pruned());

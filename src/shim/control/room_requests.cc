@@ -6,6 +6,7 @@
 #include "protocol/generation_spec.h"
 #include "protocol/host_room.h"
 #include "shim/control/heartbeat.h"
+#include "shim/control/record_requests.h"
 #include "shim/data/secret_store.h"
 #include "shim/prepare/linked_release.h"
 #include "shim/releases/generation_files.h"
@@ -153,6 +154,7 @@ KeptRequest onSpecsTrim(const Parts& parts, const protocol::SpecsTrimRequest& re
     kept.keep_specs = request.keep;
     CCTL_CHECK(pruneOldSpecs(parts.host, kept, request.keep_newest));
     CCTL_CHECK(pruneSecrets(parts.host.root, kept));
+    dropSecretsOfFormerLogs(parts, request.service);
     return {};
   };
   answer<protocol::Empty>(responder)(trim());

@@ -1,6 +1,7 @@
 #include "shim/control/secret_requests.h"
 
 #include "model/core/names.h"
+#include "shim/control/record_requests.h"
 #include "shim/data/secret_store.h"
 #include "shim/host.h"
 #include "shim/supervise/supervisor.h"
@@ -32,6 +33,7 @@ KeptRequest onSecretsRemove(const Parts& parts, const protocol::SecretsRemoveReq
     CCTL_CHECK(parseServiceName(request.service));
     CCTL_CHECK(parts.supervisor.fence(request.service, request.caller));
     CCTL_CHECK(removeSecrets(parts.host.root, request.service));
+    dropSecretsOfFormerLogs(parts, request.service);
     return {};
   };
   answer<protocol::Empty>(responder)(remove());

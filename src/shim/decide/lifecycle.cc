@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <csignal>
 
+#include "protocol/exit_events.h"
 #include "shim/decide/job_plan.h"
 #include "shim/decide/redaction.h"
 #include "shim/decide/reports.h"
@@ -802,9 +803,10 @@ class LifecycleStep {
     const bool may_end =
         process_->pre_start || (record_.was_ready && spec_.restart.when != RestartWhen::kAlways);
     protocol::Event& event = journal(EventKind::kExit, text, report);
+    if (!by_itself || event.job || (may_end && report.exit_status == 0)) return;
+    event.reason = protocol::kCrashReason;
     // The alert of the crash loop stands for its further crashes.
-    if (by_itself && !event.job && !state_.retries_slowly && !(may_end && report.exit_status == 0))
-      event.alert = AlertKind::kCrash;
+    if (!state_.retries_slowly) event.alert = AlertKind::kCrash;
   }
 
   // The reference is valid until the next action.

@@ -1,5 +1,6 @@
 #include "shim/decide/recovery.h"
 
+#include "protocol/exit_events.h"
 #include "protocol/generation_spec.h"
 #include "shim/decide/host_shutdown.h"
 #include "shim/decide/reports.h"
@@ -14,8 +15,7 @@ Event endWithHost(const protocol::InstanceRef& ref, GenerationRecord& record) {
   // This process has no exit report, so the report of an earlier shutdown would pass for its own.
   const auto last = protocol::decodeReply<protocol::ExitReport>(record.last_exit.text);
   if (last && last->stopped_for == kStoppedForShutdown) record.last_exit = {};
-  Event event = eventAbout({ref, record.generation}, EventKind::kLost,
-                           "stopped when its host lost power or restarted");
+  Event event = eventAbout({ref, record.generation}, EventKind::kLost, protocol::kEndedWithHost);
   event.pid = record.process->pid;
   return event;
 }

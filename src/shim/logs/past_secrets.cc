@@ -16,6 +16,12 @@ std::string pastSecretsFile(const std::string& root, const protocol::InstanceRef
   return paths::join(paths::instanceDir(root, ref.service, ref.index), "past-secrets");
 }
 
+// It has the state of a log whose secrets are all in that file, and is void once a later instance
+// has written there.
+std::string formerLogMark(const std::string& root, const protocol::InstanceRef& ref) {
+  return paths::join(paths::instanceDir(root, ref.service, ref.index), "plain-log");
+}
+
 // Reading a long one would hold up the supervisor.
 std::optional<std::string> readIfShort(LogFile& log) {
   constexpr size_t kShortLog = 2U << 20U;
@@ -55,7 +61,20 @@ Result<void> addPastSecrets(const std::string& root, const protocol::InstanceRef
 }
 
 Result<void> removePastSecrets(const std::string& root, const protocol::InstanceRef& ref) {
+  CCTL_CHECK(removeTree(formerLogMark(root, ref)));
   return removeTree(pastSecretsFile(root, ref));
+}
+
+void keepSecretsOfFormerLog(const std::string& root, const protocol::InstanceRef& ref,
+                            const std::vector<std::string>& secrets, LogFile& log) {
+  const std::string path = paths::currentLog(root, ref.service, ref.index);
+  if (!exists(path) || (!secrets.empty() && !addPastSecrets(root, ref, secrets, log))) return;
+  (void)replaceFile(formerLogMark(root, ref), cctl::stampOf(path), 0600, Sync::kNo);
+}
+
+bool canMaskFormerLog(const std::string& root, const protocol::InstanceRef& ref) {
+  return readFile(formerLogMark(root, ref)) ==
+         cctl::stampOf(paths::currentLog(root, ref.service, ref.index));
 }
 
 }  // namespace cctl::shim
