@@ -40,7 +40,7 @@ class DemoMaster:
         with self.log.open("w") as log:
             self.process = subprocess.Popen([self.clusterctl, "serve", "--listen", "127.0.0.1:0"], cwd=self.directory,
                                             stdin=subprocess.DEVNULL, stdout=log, stderr=log, start_new_session=True)
-        wait_until(lambda: "this master leads" in self.log.read_text() and self.link(), "the master's start")
+        wait_until(lambda: "leads, in term" in self.log.read_text() and self.link(), "the master's start")
 
     def stop(self) -> None:
         if self.process:

@@ -24,6 +24,7 @@
 #include "ops/rendering/stand_ins.h"
 #include "ops/state/cluster_release.h"
 #include "serve/api/authenticator.h"
+#include "serve/api/command_runner.h"
 #include "transport/ssh_config.h"
 
 namespace cctl::cli {
@@ -271,9 +272,9 @@ Result<registry::Registers*> Context::anyRegisters() {
   return &backend_->registers();
 }
 
-bool Context::hasDeployToken() const {
+bool Context::hasLimitedToken() const {
   const serve::Principal* reader = inMaster() ? backend_->reader() : nullptr;
-  return reader != nullptr && reader->role == ops::TokenRole::kDeploy;
+  return reader != nullptr && reader->isLimitedToServices();
 }
 
 void Context::allowDegraded(bool allows) {
@@ -296,6 +297,8 @@ Result<ops::Operation*> Context::operation() {
   operation_->allows_degraded = allows_degraded_;
   operation_->secrets.runs_sources = !inMaster();
   if (inMaster()) operation_->on_locked = [this] { return backend_->onLocked(*operation_); };
+  if (inMaster() && backend_->call() != nullptr)
+    operation_->interrupted_by = backend_->call()->interrupted_by;
   if (backend_ == nullptr)
     operation_->secrets.on_prompt = [this](bool begins) { progress_.pause(begins); };
   return operation_.get();

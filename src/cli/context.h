@@ -59,7 +59,7 @@ class Context {
   const ops::ShimImage& shim() const { return shim_; }
   Backend* backend() const { return backend_; }
   bool inMaster() const { return backend_ != nullptr && backend_->isMaster(); }
-  bool hasDeployToken() const;  // a master runs the command for one
+  bool hasLimitedToken() const;  // a master runs the command for one that has only some services
   // Null unless a master is to run the command.
   Remote* remote() const { return remote_.get(); }
   void setRemote(std::shared_ptr<Remote> remote) { remote_ = std::move(remote); }

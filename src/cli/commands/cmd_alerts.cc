@@ -9,6 +9,7 @@
 #include "cli/exit_codes.h"
 #include "cli/processes.h"
 #include "cli/terminal/escape.h"
+#include "ops/core/cluster_time.h"
 #include "ops/state/supervision.h"
 #include "serve/alerts/alert_messages.h"
 #include "serve/alerts/alert_targets.h"
@@ -19,7 +20,7 @@ namespace {
 
 Result<int> listAlerts(Context& context) {
   CCTL_TRY(ops::Operation * operation, context.operation());
-  const WallTime now = SystemClock().wall();
+  const WallTime now = ops::clusterTime(*operation);
   CCTL_TRY(const serve::AlertState state, serve::readAlertState(operation->registers, now));
   CCTL_TRY(const auto silences, serve::readSilences(operation->registers, now));
   if (const auto masters = ops::readSupervision(operation->registers);
@@ -98,7 +99,7 @@ Result<int> addSilence(Context& context, serve::Silence silence, const std::stri
     return fail(Code::kUsage, "DURATION: \"{}\" is not a duration such as 30m or 2h", duration);
   CCTL_CHECK(checkMatchers(context, silence));
   CCTL_TRY(ops::Operation * operation, context.operation());
-  const WallTime now = SystemClock().wall();
+  const WallTime now = ops::clusterTime(*operation);
   silence.id = randomHex(4);
   silence.until = now + *length;
   silence.by = operation->identity.text();
@@ -125,12 +126,12 @@ Result<int> removeSilence(Context& context, const std::string& id) {
     return fail(Code::kNotFound, "there is no silence {}; 'clusterctl alerts' lists them", id);
   };
   if (context.globals().dry_run) {
-    CCTL_TRY(auto all, serve::readSilences(operation->registers, SystemClock().wall()));
+    CCTL_TRY(auto all, serve::readSilences(operation->registers, ops::clusterTime(*operation)));
     CCTL_CHECK(remove(all));
     context.printDryRun("end the silence " + id);
     return kExitOk;
   }
-  CCTL_CHECK(serve::updateSilences(operation->registers, SystemClock().wall(), remove));
+  CCTL_CHECK(serve::updateSilences(operation->registers, ops::clusterTime(*operation), remove));
   context.printEither({{"format", 1}, {"id", id}}, fmt::format("silence {} has ended\n", id));
   return kExitOk;
 }

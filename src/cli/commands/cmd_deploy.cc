@@ -22,6 +22,7 @@
 #include "ops/artifacts/release_source.h"
 #include "ops/commands/rollback.h"
 #include "ops/engine/change.h"
+#include "serve/api/authenticator.h"
 
 namespace cctl::cli {
 namespace {
@@ -165,7 +166,11 @@ Result<int> runRollback(Context& context, const DeployOptions& options) {
   if (!options.version.empty()) {
     CCTL_TRY(version, asUsage(parseVersion(options.version)));
   }
-  request.spares_apply = context.hasDeployToken();
+  request.spares_apply = context.hasLimitedToken();
+  if (context.inMaster()) {
+    const serve::Principal* token = context.backend()->reader();
+    request.refuses_privilege = token == nullptr || !token->mayRestorePrivilege();
+  }
   CCTL_TRY(ops::Operation * operation, context.operation());
   CCTL_TRY(const ops::RollbackOutcome outcome,
            ops::rollback(*operation, request, version, options.change));

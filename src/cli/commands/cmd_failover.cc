@@ -5,6 +5,7 @@
 #include "base/typed_time.h"
 #include "cli/command.h"
 #include "cli/exit_codes.h"
+#include "ops/core/cluster_time.h"
 #include "ops/masters/bundle_push.h"
 #include "ops/state/supervision.h"
 
@@ -25,7 +26,7 @@ Result<int> switchFailover(Context& context, bool pause, const std::string& dura
   }
   const bool is_braked = !before.brake(operation->inventory().hosts.size()).empty();
   const std::string by = operation->identity.text();
-  const WallTime now = operation->runtime().wall();
+  const WallTime now = ops::clusterTime(*operation);
   CCTL_CHECK(ops::updateFailoverSwitch(operation->registers, [&](ops::FailoverSwitch& state) {
     state.paused_by = pause ? by : "";
     state.paused_at = pause ? now : WallTime{};

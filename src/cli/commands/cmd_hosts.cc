@@ -17,6 +17,7 @@
 #include "ops/artifacts/spare_specs.h"
 #include "ops/commands/install_masters.h"
 #include "ops/commands/withdraw.h"
+#include "ops/core/audit_entry.h"
 #include "ops/core/probe.h"
 #include "ops/engine/change.h"
 #include "ops/fleet/other_cluster.h"
@@ -621,6 +622,9 @@ Result<int> runExec(Context& context, const std::string& hosts_text,
   const ExecResults results = execOnAll(
       context, *fleet, hosts, words.size() == 1 ? command : ssh::portableCommand(words), deadline);
   context.printEither(execJson(results, hosts), foldedText(results, hosts, context.painter()));
+  // Afterwards, because the command must not wait for a registry that it may be meant to repair.
+  if (const auto operation = context.operation())
+    ops::recordInAuditIfInUse(**operation, "exec", "ran on " + foldHosts(hosts));
   return execExitCode(results);
 }
 

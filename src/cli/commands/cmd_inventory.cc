@@ -19,6 +19,7 @@
 #include "model/reference/json_schema.h"
 #include "model/render/render.h"
 #include "model/render/unsafe_secrets.h"
+#include "ops/core/audit_entry.h"
 #include "ops/core/difference.h"
 #include "ops/core/render.h"
 #include "ops/queries/unapplied_edits.h"
@@ -316,6 +317,10 @@ Result<int> runRender(Context& context, const RenderOptions& options) {
     return 0;
   }
   CCTL_TRY(const auto rendered, renderTarget(context, *manifest, target, options));
+  if (options.show_secrets) {
+    CCTL_TRY(ops::Operation * operation, context.operation());
+    ops::recordInAuditIfInUse(*operation, "render", "showed the secrets of " + target.text());
+  }
   if (diff)
     printDifferences(context, rendered);
   else

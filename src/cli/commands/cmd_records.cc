@@ -9,6 +9,7 @@
 #include "cli/terminal/wrap.h"
 #include "model/config/dependency_graph.h"
 #include "ops/engine/transaction.h"
+#include "ops/state/audit.h"
 #include "ops/state/read_sets.h"
 #include "registry/register_snapshot.h"
 
@@ -148,6 +149,7 @@ Run defineLockBreak(CLI::App& app) {
 struct HistoryOptions {
   std::string service;
   uint64_t limit = 20;
+  bool cluster = false;
 };
 
 struct ServiceHistory {
@@ -159,7 +161,9 @@ struct ServiceHistory {
 Result<std::vector<ServiceHistory>> readHistories(Context& context, const HistoryOptions& options) {
   CCTL_TRY(ops::Operation * operation, registersOnly(context));
   std::vector<ServiceName> services;
-  if (options.service.empty()) {
+  if (options.cluster) {
+    for (const ops::AuditChain chain : ops::kAuditChains) services.push_back(ops::auditName(chain));
+  } else if (options.service.empty()) {
     CCTL_TRY(services, ops::servicesWithHistory(operation->registers));
   } else {
     CCTL_TRY(const ServiceName service, asUsage(parseServiceName(options.service)));
@@ -171,6 +175,9 @@ Result<std::vector<ServiceHistory>> readHistories(Context& context, const Histor
   CCTL_TRY(std::vector<ops::History> histories, ops::readHistories(batch, services, options.limit));
   std::vector<ServiceHistory> all;
   for (size_t i = 0; i < services.size(); ++i) {
+    if (context.inMaster())
+      for (ops::HistoryEntry& entry : histories[i].entries)
+        entry.change.command = ops::withoutTypedArguments(entry.change.command);
     const auto commits = ops::readCommits(batch, services[i]);
     if (!commits) context.progress().warning(services[i].str(), commits.error().message);
     all.push_back({services[i], std::move(histories[i]), commits.value_or(ops::CommitLog())});
@@ -221,12 +228,15 @@ ops::DeployCommits commitsOf(const std::vector<ServiceHistory>& all,
 std::string entryText(const ops::HistoryEntry& entry, const ops::DeployCommits& commits,
                       const Painter& painter) {
   const ops::ChangeRecord& change = entry.change;
-  std::string text = fmt::format(
-      "{} {}#{} {}{}: {} after {}, by {}\n", formatTime(change.began), entry.service, entry.number,
-      change.action, printableLine(versionsText(change)),
+  const std::string outcome = fmt::format(
+      ": {} after {}",
       painter.paint(styleOf(entry.end.ending), std::string(ops::endingName(entry.end.ending))),
-      humanDuration(std::max(Millis(0), entry.ended - change.began)),
-      printableLine(change.actor()));
+      humanDuration(std::max(Millis(0), entry.ended - change.began)));
+  const bool is_of_audit = entry.service.str().starts_with('@');  // it records no outcomes
+  std::string text =
+      fmt::format("{} {}#{} {}{}{}, by {}\n", formatTime(change.began), entry.service, entry.number,
+                  change.action, printableLine(versionsText(change)), is_of_audit ? "" : outcome,
+                  printableLine(change.actor()));
   text += fmt::format("  {}\n", printableLine(change.command));
   if (!entry.end.detail.empty())
     text += fmt::format("  {}\n", belowEachOther(printable(entry.end.detail)));
@@ -307,7 +317,8 @@ Result<int> runHistory(Context& context, const HistoryOptions& options) {
 
 Run defineHistory(CLI::App& app) {
   auto options = std::make_shared<HistoryOptions>();
-  app.add_option("SERVICE", options->service);
+  CLI::Option* const service = app.add_option("SERVICE", options->service);
+  app.add_flag("--cluster", options->cluster)->excludes(service);
   app.add_option("-n,--number", options->limit)->check(CLI::Range(1, 1000));
   return [options](Context& context) { return runHistory(context, *options); };
 }

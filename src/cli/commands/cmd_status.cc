@@ -685,7 +685,7 @@ std::string topText(Context& context, const WatchedView& view,
   const std::vector<Usage> usages = usagesOf(view, target);
   const std::string instances = instancesText(usages, painter);
   return instances + (instances.empty() ? "" : "\n") + trafficText(view.traffic, target, painter) +
-         (context.hasDeployToken() ? "" : hostsText(view, capacity, painter) + losses);
+         (context.hasLimitedToken() ? "" : hostsText(view, capacity, painter) + losses);
 }
 
 Json numberOrNull(const std::optional<double>& number) { return number ? Json(*number) : Json(); }
@@ -704,7 +704,7 @@ Json topJson(Context& context, const WatchedView& view, const std::optional<Targ
     json["written_per_second"] = numberOrNull(usage.written);
     instances.push_back(std::move(json));
   }
-  const bool shows_hosts = !context.hasDeployToken();
+  const bool shows_hosts = !context.hasLimitedToken();
   for (const auto& [host, report] : view.status.reports) {
     if (!shows_hosts) break;
     Json json = report ? protocol::encode(report->status) : Json{{"error", report.error().message}};

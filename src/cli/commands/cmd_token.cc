@@ -1,5 +1,6 @@
 // token add, token list, token revoke
 #include <CLI/CLI.hpp>
+#include <algorithm>
 #include <nlohmann/json.hpp>
 
 #include "base/digest.h"
@@ -7,6 +8,8 @@
 #include "cli/command.h"
 #include "cli/exit_codes.h"
 #include "ops/checkout/job_settings.h"
+#include "ops/core/audit_entry.h"
+#include "ops/core/cluster_time.h"
 #include "ops/masters/bundle_push.h"
 #include "ops/state/api_tokens.h"
 
@@ -22,33 +25,45 @@ struct TokenOptions {
   bool settings = false;
 };
 
-Result<ops::TokenLimits> tokenLimits(const Inventory& inventory, const TokenOptions& options,
-                                     WallTime now) {
-  if (options.role != "deploy" && (!options.services.empty() || options.allow_privileged))
-    return fail(Code::kUsage, "--service and --allow-privileged need --role deploy");
-  if (options.role != "deploy" && options.settings)
-    return fail(Code::kUsage, "--settings needs --role deploy");
+// A pattern need not match anything yet. A plain name must exist, so that a typing error shows.
+Result<void> checkTokenService(const Inventory& inventory, const std::string& name) {
+  if (ops::isServicePattern(name)) {
+    std::string example = name.substr(name.starts_with('!') ? 1 : 0);
+    std::ranges::replace(example, '*', 'x');
+    if (parseServiceName(example)) return {};
+    return fail(Code::kUsage,
+                "--service {}: expected a name, a pattern such as 'search-*', or either after '!'",
+                name);
+  }
+  CCTL_CHECK(inventory.processes(name));
+  const ServiceName application = inventory.applicationOf(ServiceName(name));
+  if (application.str() == name) return {};
+  return fail(Code::kUsage, "{0} is a process of {1}, and shares its release; use --service {1}",
+              name, application);
+}
+
+Result<ops::TokenLimits> tokenLimits(const Inventory& inventory, const TokenOptions& options) {
+  if (options.role != "deploy" && (options.settings || options.allow_privileged))
+    return fail(Code::kUsage, "{} needs --role deploy",
+                options.settings ? "--settings" : "--allow-privileged");
   if (options.role == "deploy" && options.services.empty())
     return fail(Code::kUsage,
                 "--role deploy needs --service, with a service that the token may deploy");
-  ops::TokenLimits limits{.allow_privileged = options.allow_privileged,
+  for (const std::string& name : options.services) CCTL_CHECK(checkTokenService(inventory, name));
+  if (!options.services.empty() &&
+      std::ranges::all_of(options.services, [](const auto& one) { return one.starts_with('!'); }))
+    return fail(Code::kUsage, "--service only excludes; add --service '*' for the other services");
+  return ops::TokenLimits{.services = {options.services.begin(), options.services.end()},
+                          .allow_privileged = options.allow_privileged,
                           .settings = options.settings};
-  for (const std::string& name : options.services) {
-    CCTL_CHECK(inventory.processes(name));
-    if (const ServiceName application = inventory.applicationOf(ServiceName(name));
-        application.str() != name)
-      return fail(Code::kUsage,
-                  "{0} is a process of {1}, and shares its release; use --service {1}", name,
-                  application);
-    limits.services.insert(name);
-  }
-  if (options.expires.empty()) return limits;
-  const Millis lifetime = parseTypedDuration(options.expires).value_or(Millis(0));
-  if (lifetime <= Millis(0) || lifetime > std::chrono::days(3650))
-    return fail(Code::kUsage, "--expires {}: expected a duration such as 30d, up to 3650d",
-                options.expires);
-  limits.expires = now + lifetime;
-  return limits;
+}
+
+// 0: it never expires.
+Result<Millis> tokenLifetime(const std::string& expires) {
+  const Millis lifetime = parseTypedDuration(expires).value_or(Millis(0));
+  if (expires.empty() || (lifetime > Millis(0) && lifetime <= std::chrono::days(3650)))
+    return lifetime;
+  return fail(Code::kUsage, "--expires {}: expected a duration such as 30d, up to 3650d", expires);
 }
 
 std::string tokenServicesText(const ops::TokenLimits& limits) {
@@ -58,9 +73,9 @@ std::string tokenServicesText(const ops::TokenLimits& limits) {
                      limits.allow_privileged ? " (privileged)" : "");
 }
 
-std::string tokenExpiryText(const ops::TokenLimits& limits) {
+std::string tokenExpiryText(const ops::TokenLimits& limits, WallTime now) {
   if (!limits.expires) return "never";
-  return limits.hasExpired(SystemClock().wall()) ? "expired" : formatTime(*limits.expires);
+  return limits.hasExpired(now) ? "expired" : formatTime(*limits.expires);
 }
 
 Result<ops::Operation*> tokenOperation(Context& context, ops::Need need) {
@@ -83,10 +98,12 @@ Json tokenJson(const ops::ApiToken& token) {
 Result<int> runTokenAdd(Context& context, const TokenOptions& options) {
   CCTL_CHECK(ops::checkApiTokenName(options.name));
   CCTL_TRY(const Inventory* inventory, context.inventory());
-  const WallTime now = SystemClock().wall();
-  CCTL_TRY(const ops::TokenLimits limits, tokenLimits(*inventory, options, now));
+  CCTL_TRY(ops::TokenLimits limits, tokenLimits(*inventory, options));
+  CCTL_TRY(const Millis lifetime, tokenLifetime(options.expires));
   // It installs the shims, so that it also works before the first deploy.
   CCTL_TRY(ops::Operation * operation, tokenOperation(context, ops::Need::kPlaced));
+  const WallTime now = ops::clusterTime(*operation);
+  if (lifetime > Millis(0)) limits.expires = now + lifetime;
   const std::string secret = ops::newApiTokenSecret();
   const ops::ApiToken token{options.name,
                             ops::tokenRoleFromName(options.role).value_or(ops::TokenRole::kRead),
@@ -95,15 +112,22 @@ Result<int> runTokenAdd(Context& context, const TokenOptions& options) {
                             operation->identity.text(),
                             limits};
   if (limits.settings) {
-    for (const std::string& name : limits.services)
+    for (const std::string& name : limits.services) {
+      if (ops::isServicePattern(name)) continue;
       if (const auto takes = ops::checkTakesSettings(*inventory, ServiceName(name)); !takes)
         context.progress().warning(name, takes.error().message);
+    }
   }
   CCTL_CHECK(ops::addApiToken(operation->registers, token, context.globals().dry_run));
   if (context.globals().dry_run) {
     context.printDryRun(fmt::format("add the token {} with the role {}", token.name, options.role));
     return kExitOk;
   }
+  // Before anybody has the secret, so that a killed command leaves no unrecorded access.
+  ops::tryToRecordInAudit(
+      *operation, ops::AuditChain::kAccess, "token add",
+      fmt::format("{}: role {}, services {}, expires {}", token.name, options.role,
+                  tokenServicesText(limits), tokenExpiryText(limits, now)));
   context.progress().step(
       token.name,
       fmt::format("added with the role {}; the token is shown only once", options.role));
@@ -117,12 +141,13 @@ Result<int> runTokenAdd(Context& context, const TokenOptions& options) {
 Result<int> runTokenList(Context& context) {
   CCTL_TRY(ops::Operation * operation, tokenOperation(context, ops::Need::kShim));
   CCTL_TRY(const std::vector<ops::ApiToken> tokens, ops::readApiTokens(operation->registers));
+  const WallTime now = ops::clusterTime(*operation);
   Json list = Json::array();
   Table table({"NAME", "ROLE", "SERVICES", "EXPIRES", "CREATED", "BY"});
   for (const ops::ApiToken& token : tokens) {
     list.push_back(tokenJson(token));
     table.add({token.name, std::string(ops::tokenRoleName(token.role)),
-               tokenServicesText(token.limits), tokenExpiryText(token.limits),
+               tokenServicesText(token.limits), tokenExpiryText(token.limits, now),
                formatTime(token.created), token.created_by});
   }
   context.printEither({{"format", 1}, {"tokens", list}},
@@ -135,17 +160,20 @@ Result<int> runTokenRevoke(Context& context, const std::string& name) {
   CCTL_CHECK(ops::checkApiTokenName(name));
   CCTL_TRY(ops::Operation * operation, tokenOperation(context, ops::Need::kShim));
   CCTL_CHECK(ops::revokeApiToken(operation->registers, name, context.globals().dry_run));
-  if (context.globals().dry_run)
+  if (context.globals().dry_run) {
     context.printDryRun("revoke the token " + name);
-  else
-    context.printEither({{"format", 1}, {"revoked", name}}, fmt::format("{}: revoked\n", name));
+    return kExitOk;
+  }
+  ops::tryToRecordInAudit(*operation, ops::AuditChain::kAccess, "token revoke", name);
+  context.printEither({{"format", 1}, {"revoked", name}}, fmt::format("{}: revoked\n", name));
   return kExitOk;
 }
 
 Run defineTokenAdd(CLI::App& app) {
   auto options = std::make_shared<TokenOptions>();
   app.add_option("NAME", options->name)->required();
-  app.add_option("--role", options->role)->check(CLI::IsMember({"read", "operate", "deploy"}));
+  app.add_option("--role", options->role)
+      ->check(CLI::IsMember({"read", "oncall", "operate", "deploy"}));
   app.add_option("--service", options->services)->allow_extra_args(false);
   app.add_option("--expires", options->expires);
   app.add_flag("--allow-privileged", options->allow_privileged);

@@ -20,6 +20,7 @@
 #include "ops/queries/inspect.h"
 #include "ops/queries/known_names.h"
 #include "ops/queries/log_sources.h"
+#include "ops/state/audit.h"
 #include "protocol/records.h"
 #include "transport/fan_out.h"
 
@@ -301,7 +302,8 @@ Json eventJson(const HostName& host, const protocol::Event& event) {
 class EventPrinter {
  public:
   explicit EventPrinter(Context& context) : context_(context) {}
-  void show(const HostName& host, const protocol::Event& event) {
+  void show(const HostName& host, protocol::Event event) {
+    if (context_.inMaster()) event.reason = ops::withoutTypedArguments(event.reason);
     const std::lock_guard lock(mutex_);
     context_.print(context_.json() ? dumpJson(eventJson(host, event)) + "\n"
                                    : eventText(host, event));

@@ -83,7 +83,11 @@ std::string instanceNote(const protocol::InstanceStatus& status, const HostName&
     if (placed_here && isDrained(status, records))
       notes.push_back(
           fmt::format("drained until 'clusterctl undrain {}/{}'", status.service, status.index));
-    if (wrong.contains(ops::Wrong::kUnpublished))
+    // A rollout publishes a new generation only after it has observed it.
+    const bool is_observed = !desired->rolling_to.empty() && desired->rolling_to == status.version;
+    if (wrong.contains(ops::Wrong::kUnpublished) && is_observed)
+      notes.emplace_back("gets clients once its rollout has observed it");
+    else if (wrong.contains(ops::Wrong::kUnpublished))
       notes.push_back(deployed.empty() ? "not published to clients: unless a command is in "
                                          "progress there, 'clusterctl sync' publishes it"
                                        : "not published to clients");

@@ -6,6 +6,7 @@
 #include "base/file.h"
 #include "cli/remote/token_session.h"
 #include "cli/repository/work_tree.h"
+#include "ops/state/api_tokens.h"
 
 namespace cctl::cli {
 namespace {
@@ -67,7 +68,9 @@ Result<std::string> chooseBuiltService(Context& context) {
   if (builds.size() > 1 && isServerSet()) {
     const Result<TokenSession> session = tokenSession(context);
     if (session)
-      preferBuilds(builds, [&](const auto& one) { return session->services.contains(one.first); });
+      preferBuilds(builds, [&](const auto& one) {
+        return ops::TokenLimits{.services = session->services}.includes(one.first);
+      });
     else if (context.remote() != nullptr)  // `release build` needs neither a token nor a master
       return fail(session.error());
   }

@@ -5,6 +5,7 @@
 // that has only a name is closed on all three, and counts as changing something.
 #pragma once
 
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -22,7 +23,7 @@ enum class LeastRole {
   kNone,
   kOperate,
   kDeploy,  // for the token's own services; the command must not place instances or take them out
-  kRead,    // a deploy token too, for its own services
+  kRead,    // every role
 };
 
 // The operands that a master accepts from a client's command line.
@@ -35,6 +36,8 @@ enum class RemoteOperands {
   kServiceAndCount,
   kSignalAndTargets,
   kHostOrInstance,
+  kNone,
+  kWord,  // one that names no service, such as a duration
 };
 
 // The paths of the API's action. `kOwnGroup` is the first word of the name, as in alerts/silence.
@@ -60,6 +63,11 @@ struct CommandRow {
   CommandPrints prints = CommandPrints::kText;
 
   LeastRole role = LeastRole::kNone;
+  // Opens a command of the role operate to a token that is limited to services. It must change
+  // nothing but the services that it names.
+  bool keeps_to_services = false;
+  // Opens it to the role oncall, with only these options.
+  std::optional<std::string_view> on_call{};
   RemoteOperands remote = RemoteOperands::kClosed;
   ApiSubject api = ApiSubject::kClosed;
   std::string_view api_operand{};  // the parameter that is no option

@@ -1,8 +1,25 @@
 #include "ops/artifacts/privilege.h"
 
+#include <algorithm>
+
 #include "ops/artifacts/image_checks.h"
 
 namespace cctl::ops {
+namespace {
+
+template <typename List>
+bool hasAllOf(const List& list, const List& others) {
+  return std::ranges::all_of(others,
+                             [&](const auto& one) { return std::ranges::contains(list, one); });
+}
+
+// As root or as the shim's user, and outside a container, it has every privilege.
+bool controlsHost(Manifest manifest, const std::set<std::string>& shim_users) {
+  manifest.capabilities.clear();
+  return !manifest.container && !privilegeOf(manifest, shim_users).empty();
+}
+
+}  // namespace
 
 std::string privilegeOf(const Manifest& manifest, const std::set<std::string>& shim_users) {
   if (manifest.container)
@@ -17,6 +34,21 @@ std::string privilegeOf(const Manifest& manifest, const std::set<std::string>& s
   for (const std::string& capability : manifest.capabilities)
     if (capability != "net_bind_service") return "has the capability " + capability;
   return "";
+}
+
+std::string privilegeGained(const Manifest& deployed, const Manifest& wanted,
+                            const std::set<std::string>& shim_users) {
+  if (controlsHost(deployed, shim_users)) return "";
+  // Leaves only what is new.
+  Manifest added = wanted;
+  if (hasAllOf(deployed.capabilities, wanted.capabilities)) added.capabilities.clear();
+  if (!wanted.container || !deployed.container) return privilegeOf(added, shim_users);
+  if (wanted.user == deployed.user) added.user = kAutoUser;
+  if (deployed.container->host_network) added.container->host_network = false;
+  if (deployed.container->setuid) added.container->setuid = false;
+  if (hasAllOf(deployed.container->mounts, wanted.container->mounts))
+    added.container->mounts.clear();
+  return privilegeOf(added, shim_users);
 }
 
 std::set<std::string> shimUsersOf(const std::vector<const HostConnection*>& hosts) {

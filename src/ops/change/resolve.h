@@ -15,6 +15,7 @@ struct DeployRequest : RolloutOptions {
   JobCheckout job{};          // in a master
   bool interrupts = false;    // a rollback ends the running rollout
   bool spares_apply = false;  // but not that of an `apply`
+  bool refuses_privilege = false;  // that a rollback would bring back; set for most tokens
 };
 // It contacts no host if the local store has the release.
 [[nodiscard]] Result<Wanted> resolve(Operation& operation, const DeployRequest& request);

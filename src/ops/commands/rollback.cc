@@ -12,6 +12,7 @@
 #include "ops/checkout/checkout.h"
 #include "ops/commands/interruption.h"
 #include "ops/commands/rollback_kept.h"
+#include "ops/commands/rollback_privilege.h"
 #include "ops/core/command_snapshot.h"
 #include "ops/core/contacts.h"
 #include "ops/core/observe.h"
@@ -495,6 +496,8 @@ Result<void> returnToTargets(Operation& operation, Operation& seen, Operation& r
     // While this waited for the lock, say, another version may have come to a good end.
     if (!version)
       one.approve = std::bind_front(checkStillDue, std::cref(processes[i]), change, digest);
+    if (request.refuses_privilege)
+      CCTL_CHECK(refuseGainedPrivilege(operation, desired, processes[i].now, one));
     addSettings(processes[i], one, outcome);
     warnOfHiddenValues(operation, one, outcome.settings);
     if (!version) warnOfSkippedChange(operation, processes[i], one.version);

@@ -7,6 +7,7 @@
 #include "model/place/rules.h"
 #include "ops/artifacts/release_source.h"
 #include "ops/artifacts/stage.h"
+#include "ops/core/audit_entry.h"
 #include "ops/core/contacts.h"
 #include "ops/core/new_record.h"
 #include "ops/core/probe.h"
@@ -195,6 +196,9 @@ Result<RunCommandOutcome> runCommand(Operation& operation, const RunCommandReque
 
   ChangeRecord record = newRecord(operation, ChangeRecord::kRunsCommand, randomHex(8));
   record.signed_by = release.signers;
+  // The history gets its entry only at the end, which a killed command never reaches.
+  tryToRecordInAudit(operation, AuditChain::kCommands, ChangeRecord::kRunsCommand,
+                     fmt::format("started with {} {} on {}", request.service, version, where.host));
   operation.reached("run");
   auto result = runMasked(operation, request, outcome, rendering);
   ChangeEnd end =

@@ -94,6 +94,8 @@ struct OperationShared {
   std::function<bool(const std::string& question)> confirm_sign_off{};
   // In a master: called once a transaction has its locks. An error ends it before any change.
   std::function<Result<void>()> on_locked{};
+  // In a master: the token that has interrupted the command, or "".
+  std::function<std::string()> interrupted_by{};
 
   // What any copy learns, all of them know.
   std::shared_ptr<ReportedOnce> reported = std::make_shared<ReportedOnce>();

@@ -115,6 +115,9 @@ void Change::finish(const ServiceName& service, const ChangeEnd& end) {
     if (whole.ending == Ending::kDone && one.where.instance.service == service)
       whole = {Ending::kPartial,
                fmt::format("{} on {}: {}", one.where.instance, one.where.host, one.problem)};
+  if (const std::string token = operation_.interrupted_by ? operation_.interrupted_by() : "";
+      !token.empty() && whole.ending != Ending::kDone)
+    whole.detail = fmt::format("the token {} has interrupted it: {}", token, whole.detail);
   if (lease.regain()) addToHistory(operation_, service, lease.holder(), whole, number);
 }
 

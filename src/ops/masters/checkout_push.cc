@@ -4,6 +4,7 @@
 #include <functional>
 #include "model/config/master_service.h"
 #include "ops/checkout/inventory_commit.h"
+#include "ops/core/audit_entry.h"
 #include "ops/core/command_snapshot.h"
 #include "ops/masters/authorized_keys.h"
 #include "ops/masters/bundle_loading.h"
@@ -113,6 +114,8 @@ Result<void> publishBundle(Operation& live, Operation& operation, const MasterRe
   const std::vector<std::string> changes = changesBetween(current, bundle);
   operation.events.step("", fmt::format("pushed the inventory to the masters{}{}",
                                         changes.empty() ? "" : ": ", fmt::join(changes, ", ")));
+  if (std::ranges::any_of(changes, [](const auto& one) { return one.ends_with("cluster.yaml"); }))
+    tryToRecordInAudit(live, AuditChain::kAccess, "edit", "the masters got another cluster.yaml");
   pruneMasterFiles(live, masters, digest);
   return awaitBundleLoaded(operation, namesOf(masters));
 }

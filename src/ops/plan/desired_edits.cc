@@ -36,6 +36,12 @@ ChangeMark changeMarkOf(const Planned& planned) {
   if (const Desired& before = planned.snapshot.desired;
       planned.intent.is_recovery && !planned.intent.isRollback())
     mark.crashed = isUnprovenFix(before) ? before.changes.last->crashed : before.spec_digest;
+  // A rollback that only repeats a finished one leaves the decision with whoever has made it.
+  if (const std::optional<ChangeMark> done = finishedRollbackOf(planned.snapshot.desired);
+      done && mark.isRollback() && done->spec == mark.spec) {
+    mark.by = done->by;
+    mark.at = done->at;
+  }
   return mark;
 }
 

@@ -1,17 +1,24 @@
 #include "ops/state/api_tokens.h"
 
+#include <fnmatch.h>
+
 #include <algorithm>
+#include <array>
 #include <nlohmann/json.hpp>
+#include <span>
 
 #include "base/digest.h"
 #include "base/stored_format.h"
 #include "model/core/names.h"
+#include "registry/register_snapshot.h"
 
 namespace cctl::ops {
 namespace {
 
 constexpr const char* kTokensKey = "tokens";
 constexpr const char* kLimitedTokensKey = "limited-tokens";
+constexpr const char* kScopedTokensKey = "scoped-tokens";
+constexpr std::array kTokenKeys = {kTokensKey, kLimitedTokensKey, kScopedTokensKey};
 constexpr int kTokensFormat = 1;
 constexpr size_t kMostTokens = 500;
 constexpr std::string_view kTokenPrefix = "cctl_";  // lets secret scanners recognize a token
@@ -22,6 +29,19 @@ constexpr std::string_view kSettingsDigestPrefix = "settings:";
 
 using ApiTokens = std::vector<ApiToken>;
 
+std::string_view registerOf(const ApiToken& token) {
+  const std::set<std::string>& services = token.limits.services;
+  const bool is_deploy = token.role == TokenRole::kDeploy;
+  if (token.role == TokenRole::kOnCall ||
+      (is_deploy ? std::ranges::any_of(services, isServicePattern) : !services.empty()))
+    return kScopedTokensKey;
+  return is_deploy || token.limits.expires ? kLimitedTokensKey : kTokensKey;
+}
+
+bool matchesServicePattern(const std::string& pattern, std::string_view name) {
+  return ::fnmatch(pattern.c_str(), std::string(name).c_str(), 0) == 0;
+}
+
 JsonText encodeTokens(const ApiTokens& tokens) {
   Json list = Json::array();
   for (const ApiToken& token : tokens) {
@@ -31,7 +51,7 @@ JsonText encodeTokens(const ApiTokens& tokens) {
          {"sha256", std::string(token.limits.settings ? kSettingsDigestPrefix : "") + token.digest},
          {"created", formatTime(token.created)},
          {"created_by", token.created_by}});
-    if (!token.isLimited()) continue;
+    if (registerOf(token) == kTokensKey) continue;
     const TokenLimits& limits = token.limits;
     list.back().update({{"expires", limits.expires ? Json(formatTime(*limits.expires)) : Json()},
                         {"services", limits.services},
@@ -55,7 +75,7 @@ Result<ApiTokens> decodeTokens(const std::string& key, const JsonText& value) {
   if (value.isNull()) return tokens;
   CCTL_TRY(const Json json, parseJson(value.text));
   CCTL_CHECK(refuseNewerFormat(json, kTokensFormat, "register " + key));
-  const bool are_limited = key == kLimitedTokensKey;
+  const bool are_limited = key != kTokensKey;
   try {
     for (const Json& one : json.at("tokens")) {
       const auto role = tokenRoleFromName(one.at("role").get<std::string>());
@@ -81,7 +101,19 @@ Result<ApiTokens> readTokensIn(registry::Registers& registers, const std::string
   return decodeTokens(key, stored.value);
 }
 
-const char* tokensKey(bool limited) { return limited ? kLimitedTokensKey : kTokensKey; }
+Result<ApiTokens> readTokensInAll(registry::Registers& registers,
+                                  std::span<const char* const> keys) {
+  registry::ReadSet wanted;
+  wanted.keys.insert(keys.begin(), keys.end());
+  CCTL_TRY(auto batch, registry::RegisterSnapshot::take(registers, wanted));
+  ApiTokens all;
+  for (const char* key : keys) {
+    CCTL_TRY(const ApiTokens tokens, readTokensIn(batch, key));
+    all.append_range(tokens);
+  }
+  std::ranges::stable_sort(all, {}, &ApiToken::created);
+  return all;
+}
 
 Result<void> changeTokens(registry::Registers& registers, const std::string& key, bool dry_run,
                           const std::function<Result<void>(ApiTokens&)>& change) {
@@ -99,13 +131,30 @@ Result<void> changeTokens(registry::Registers& registers, const std::string& key
 
 }  // namespace
 
+bool isServicePattern(std::string_view text) { return text.contains('*') || text.starts_with('!'); }
+
+bool TokenLimits::includes(std::string_view name) const {
+  const bool is_reserved = name.starts_with("clusterctl-");
+  return !excludes(name) && std::ranges::any_of(services, [&](const std::string& one) {
+    return one == name || (!is_reserved && matchesServicePattern(one, name));
+  });
+}
+
+bool TokenLimits::excludes(std::string_view name) const {
+  return std::ranges::any_of(services, [&](const std::string& one) {
+    return one.starts_with('!') && matchesServicePattern(one.substr(1), name);
+  });
+}
+
 std::string_view tokenRoleName(TokenRole role) {
+  if (role == TokenRole::kOnCall) return "oncall";
   if (role == TokenRole::kDeploy) return "deploy";
   return role == TokenRole::kOperate ? "operate" : "read";
 }
 
 std::optional<TokenRole> tokenRoleFromName(std::string_view name) {
-  for (const TokenRole role : {TokenRole::kRead, TokenRole::kOperate, TokenRole::kDeploy})
+  for (const TokenRole role :
+       {TokenRole::kRead, TokenRole::kOperate, TokenRole::kDeploy, TokenRole::kOnCall})
     if (tokenRoleName(role) == name) return role;
   return std::nullopt;
 }
@@ -129,30 +178,29 @@ Result<void> checkApiTokenName(const std::string& name) {
 }
 
 Result<std::vector<ApiToken>> readApiTokens(registry::Registers& registers) {
-  CCTL_TRY(ApiTokens tokens, readTokensIn(registers, kTokensKey));
-  CCTL_TRY(const ApiTokens limited, readTokensIn(registers, kLimitedTokensKey));
-  tokens.insert(tokens.end(), limited.begin(), limited.end());
-  std::ranges::stable_sort(tokens, {}, &ApiToken::created);
-  return tokens;
+  return readTokensInAll(registers, kTokenKeys);
 }
 
 Result<std::vector<ApiToken>> readLimitedTokens(registry::Registers& registers) {
-  return readTokensIn(registers, kLimitedTokensKey);
+  return readTokensInAll(registers, std::array{kLimitedTokensKey, kScopedTokensKey});
 }
 
-Result<void> recordTokenUse(registry::Registers& registers, const std::string& digest,
-                            WallTime at) {
-  return changeTokens(registers, kLimitedTokensKey, /*dry_run=*/false, [&](ApiTokens& tokens) {
-    for (ApiToken& token : tokens)
-      if (token.digest == digest) token.last_used = std::max(at, token.last_used.value_or(at));
-    return Result<void>();
-  });
+Result<void> recordTokenUse(registry::Registers& registers, const ApiToken& used, WallTime at) {
+  return changeTokens(registers, std::string(registerOf(used)), /*dry_run=*/false,
+                      [&](ApiTokens& tokens) {
+                        for (ApiToken& token : tokens)
+                          if (token.digest == used.digest)
+                            token.last_used = std::max(at, token.last_used.value_or(at));
+                        return Result<void>();
+                      });
 }
 
 Result<void> addApiToken(registry::Registers& registers, const ApiToken& token, bool dry_run) {
-  CCTL_TRY(const ApiTokens elsewhere, readTokensIn(registers, tokensKey(!token.isLimited())));
+  CCTL_TRY(ApiTokens elsewhere, readApiTokens(registers));
+  std::erase_if(elsewhere,
+                [&](const ApiToken& one) { return registerOf(one) == registerOf(token); });
   return changeTokens(
-      registers, tokensKey(token.isLimited()), dry_run, [&](ApiTokens& tokens) -> Result<void> {
+      registers, std::string(registerOf(token)), dry_run, [&](ApiTokens& tokens) -> Result<void> {
         ApiTokens all = tokens;
         all.insert(all.end(), elsewhere.begin(), elsewhere.end());
         for (const ApiToken& other : all) {
@@ -176,8 +224,8 @@ Result<void> addApiToken(registry::Registers& registers, const ApiToken& token, 
 Result<void> revokeApiToken(registry::Registers& registers, const std::string& name, bool dry_run) {
   const auto is_named = [&](const ApiToken& token) { return token.name == name; };
   bool existed = false;
-  // Both can have the name, because 0.2.0 stored a token without checking the second.
-  for (const char* key : {kTokensKey, kLimitedTokensKey}) {
+  // Two can have the name, because 0.2.0 stored a token without checking the second.
+  for (const char* key : kTokenKeys) {
     CCTL_TRY(const ApiTokens before, readTokensIn(registers, key));
     if (std::ranges::none_of(before, is_named)) continue;
     existed = true;

@@ -1,6 +1,9 @@
-// The access tokens of the HTTP API. Only their digests are stored. Those with an expiry or with
-// services are in the register `limited-tokens`, because a 0.2.0 master would ignore their limits.
-// The others are in `tokens`.
+// The access tokens of the HTTP API. Only their digests are stored. A token is in a register that
+// no master reads which would ignore its limits:
+//
+//   tokens          `read` and `operate` without limits
+//   limited-tokens  those with an expiry, and `deploy` for named services; unknown to 0.2.0
+//   scoped-tokens   `oncall`, patterns, and services for another role; unknown to 0.12.0
 #pragma once
 
 #include <optional>
@@ -14,19 +17,26 @@
 
 namespace cctl::ops {
 
-enum class TokenRole { kRead, kOperate, kDeploy };
+enum class TokenRole { kRead, kOperate, kDeploy, kOnCall };
 std::string_view tokenRoleName(TokenRole role);
 std::optional<TokenRole> tokenRoleFromName(std::string_view name);
 
 struct TokenLimits {
   std::optional<WallTime> expires{};
+  // Names of services or applications, in which `*` stands for any text. A leading `!` excludes.
+  // Empty: the whole cluster, which no deploy token has.
+  std::set<std::string> services{};
   // For kDeploy.
-  std::set<std::string> services{};  // or applications
   bool allow_privileged = false;
   bool settings = false;  // its jobs deploy their own manifest
 
   bool hasExpired(WallTime now) const { return expires && *expires <= now; }
+  // No `*` matches clusterctl's own services, such as the ingress, which has every route.
+  bool includes(std::string_view name) const;
+  bool excludes(std::string_view name) const;
 };
+
+bool isServicePattern(std::string_view text);  // and not just a name
 
 // Reserved for browsers that logged in with a master's link.
 inline constexpr const char* kLoginTokenName = "login-link";
@@ -39,8 +49,6 @@ struct ApiToken {
   std::string created_by;
   TokenLimits limits{};
   std::optional<WallTime> last_used{};  // roughly; recorded only if it has an expiry
-
-  bool isLimited() const { return role == TokenRole::kDeploy || limits.expires; }
 };
 
 std::string newApiTokenSecret();
@@ -50,10 +58,10 @@ bool looksLikeApiToken(std::string_view secret);
 
 // In the order of their creation.
 [[nodiscard]] Result<std::vector<ApiToken>> readApiTokens(registry::Registers& registers);
-// Only those that can have an expiry. It takes one read.
+// Only those that can have an expiry. It takes one batch.
 [[nodiscard]] Result<std::vector<ApiToken>> readLimitedTokens(registry::Registers& registers);
 // Does nothing if the token is gone.
-[[nodiscard]] Result<void> recordTokenUse(registry::Registers& registers, const std::string& digest,
+[[nodiscard]] Result<void> recordTokenUse(registry::Registers& registers, const ApiToken& used,
                                           WallTime at);
 // kRefused if the name is taken, or if there are too many tokens.
 [[nodiscard]] Result<void> addApiToken(registry::Registers& registers, const ApiToken& token,

@@ -302,7 +302,7 @@ Result<std::vector<ServiceName>> servicesWithHistory(registry::Registers& regist
   std::vector<ServiceName> services;
   for (const std::string& key : keys) {
     const std::string name = key.substr(kHistoryPrefix.size());
-    if (name.find('/') == std::string::npos) services.emplace_back(name);
+    if (!name.contains('/') && !name.starts_with('@')) services.emplace_back(name);
   }
   return services;
 }

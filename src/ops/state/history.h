@@ -64,7 +64,7 @@ struct History {
                                                          const std::vector<ServiceName>& services,
                                                          uint64_t limit);
 
-// Services that have one, also those that are retired.
+// Services that have one, also those that are retired. The audit is none of them.
 [[nodiscard]] Result<std::vector<ServiceName>> servicesWithHistory(registry::Registers& registers);
 
 }  // namespace cctl::ops

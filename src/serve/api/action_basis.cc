@@ -1,12 +1,20 @@
 #include "serve/api/action_basis.h"
 
 #include <algorithm>
+#include <array>
+#include <map>
 
 #include "base/digest.h"
+#include "base/split.h"
+#include "model/commands/command_row.h"
+#include "model/config/spec.h"
+#include "model/place/placement.h"
+#include "ops/checkout/checkout.h"
+#include "ops/state/history.h"
+#include "ops/state/lock.h"
 #include "ops/state/open_change.h"
 #include "ops/state/operator_state.h"
 #include "ops/state/records.h"
-#include "serve/alerts/alert.h"
 
 namespace cctl::serve {
 namespace {
@@ -21,37 +29,112 @@ std::string decisionsText(const ServiceName& service, const ops::Desired& desire
   return text + "\n";
 }
 
-// Of the services that are on the host, or may return to it.
-Result<std::string> decisionsAboutHost(registry::Registers& registers, const HostName& host) {
-  CCTL_TRY(const ops::HostMark mark, ops::readHostMark(registers, host));
+using DesiredByService = std::map<ServiceName, ops::Desired>;
+
+// For a host, these are the services that are on it, or may return to it.
+Result<DesiredByService> servicesOfRequest(registry::Registers& registers,
+                                           const Inventory& inventory,
+                                           const ActionRequest& request) {
+  DesiredByService found;
+  const CommandRow* row = findCommandRow(request.command.words);
+  if (row == nullptr || row->api == ApiSubject::kOwnGroup) return found;
+  for (const std::string& name : request.services)
+    for (const ServiceName& process : inventory.processesOf(ServiceName(name))) {
+      CCTL_TRY(found[process], ops::readDesired(registers, process));
+    }
+  if (request.host.empty()) return found;
+  CCTL_TRY(const ops::HostMark mark, ops::readHostMark(registers, HostName(request.host)));
   CCTL_TRY(const auto all, ops::readAllDesired(registers));
-  std::string text;
   for (const auto& [service, desired] : all)
     if (std::ranges::count(mark.moved, service, &InstanceId::service) > 0 ||
         std::ranges::any_of(desired.placement,
-                            [&](const auto& placed) { return placed.second == host.str(); }))
-      text += decisionsText(service, desired);
-  return text;
+                            [&](const auto& placed) { return placed.second == request.host; }))
+      found.emplace(service, desired);
+  return found;
+}
+
+// The other actions use only what is deployed.
+bool readsManifests(const ActionRequest& request) {
+  constexpr std::array<std::string_view, 4> kActions = {"deploy", "rollback", "scale", "migrate"};
+  return !request.host.empty() || std::ranges::contains(kActions, request.command.words.front());
+}
+
+std::string manifestText(const Inventory& inventory, const ServiceName& service) {
+  const Manifest* manifest = inventory.findService(service);
+  if (manifest == nullptr) return "";
+  return fmt::format("{} {} {}\n", manifestDigest(inventory, service),
+                     ops::variablesDigest(inventory, service),
+                     fmt::join(eligibleHosts(inventory, *manifest), " "));
+}
+
+// These entries of a history decide nothing, and no user has seen them coming.
+bool isSideEffect(const ops::ChangeRecord& change) {
+  return change.isOneOffCommand() || change.action.starts_with("on-change") ||
+         change.action == "take-over" || change.action == "host-down";
+}
+
+struct NewestOperation {
+  std::string id{};  // the same while it runs and after its end
+  bool runs = false;
+};
+
+// Other than the request's own.
+Result<NewestOperation> newestOperationOf(registry::Registers& registers,
+                                          const ServiceName& service, const ActionRequest& request,
+                                          Moment moment) {
+  constexpr uint64_t kEntriesRead = 10;
+  CCTL_TRY(const auto lock, ops::readLock(registers, service.str()));
+  const bool is_own = lock && moment == Moment::kUnderLock &&
+                      lock->holder.command == request.command.text() &&
+                      lock->holder.identity == identityOfToken(request.token, "");
+  if (lock && !is_own && !isSideEffect(lock->holder)) return NewestOperation{lock->holder.id, true};
+  CCTL_TRY(const ops::History history, ops::readHistory(registers, service, kEntriesRead));
+  NewestOperation newest;
+  for (const ops::HistoryEntry& entry : history.entries)
+    if (!isSideEffect(entry.change)) newest.id = entry.change.id;
+  return newest;
+}
+
+struct BasisParts {
+  std::string manifests{};
+  std::string decisions{};
+  std::string operations{};  // the newest one of each service; only with `lock_wait`
+  bool would_wait = false;
+};
+
+Result<BasisParts> readBasisParts(registry::Registers& registers, const Inventory& inventory,
+                                  const ActionRequest& request, Moment moment) {
+  BasisParts parts;
+  CCTL_TRY(const DesiredByService services, servicesOfRequest(registers, inventory, request));
+  for (const auto& [service, desired] : services) {
+    if (readsManifests(request)) parts.manifests += manifestText(inventory, service);
+    parts.decisions += decisionsText(service, desired);
+    if (request.command.lock_wait.empty()) continue;
+    CCTL_TRY(const NewestOperation newest, newestOperationOf(registers, service, request, moment));
+    parts.operations += newest.id + "\n";
+    parts.would_wait |= newest.runs;
+  }
+  for (std::string* text : {&parts.manifests, &parts.decisions, &parts.operations})
+    *text = sha256Hex(*text).substr(0, 16);
+  return parts;
 }
 
 }  // namespace
 
 Result<std::string> readBasis(registry::Registers& registers, const Inventory& inventory,
                               const ActionRequest& request) {
-  std::string text;
-  if (!request.host.empty()) {
-    CCTL_TRY(text, decisionsAboutHost(registers, HostName(request.host)));
-  }
-  for (const std::string& name : request.services)
-    for (const ServiceName& process : inventory.processesOf(ServiceName(name))) {
-      CCTL_TRY(const ops::Desired desired, ops::readDesired(registers, process));
-      text += decisionsText(process, desired);
-    }
-  if (request.command.words.back() == "unsilence") {
-    CCTL_TRY(const auto silences, readSilences(registers, SystemClock().wall()));
-    for (const Silence& silence : silences) text += silence.id + "\n";
-  }
-  return sha256Hex(text).substr(0, 16);
+  CCTL_TRY(const BasisParts parts,
+           readBasisParts(registers, inventory, request, Moment::kBeforeLock));
+  return fmt::format("{}-{}-{}", parts.manifests, parts.decisions,
+                     parts.would_wait ? parts.operations : "0");
+}
+
+Result<bool> basisHolds(registry::Registers& registers, const Inventory& inventory,
+                        const ActionRequest& request, Moment moment) {
+  CCTL_TRY(const BasisParts now, readBasisParts(registers, inventory, request, moment));
+  const std::vector<std::string_view> then = splitAt(request.basis, "-");
+  return then.size() == 3 && then[0] == now.manifests &&
+         (then[1] == now.decisions || then[2] == now.operations);
 }
 
 }  // namespace cctl::serve

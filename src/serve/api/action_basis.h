@@ -1,8 +1,12 @@
-// The basis of a dry run: a digest of the decisions that its plan starts from. A request that
-// names a basis changes nothing if somebody has decided otherwise since.
+// The basis of a dry run: digests of what its plan starts from. A request that names a basis
+// changes nothing if somebody has decided otherwise since.
 //
-// It covers the version, the settings, the placement and the stops of the action's services. It
-// leaves out what only happens to them, such as a crash, so that a confirmation works in an outage.
+// It covers the version, the settings, the placement and the stops of the action's services, and
+// the master's manifests if the action reads them. It leaves out what only happens to services,
+// such as a crash, so that a confirmation works in an outage.
+//
+// With `lock_wait`, the user confirms an action that follows the operations which are running. Its
+// basis then also holds for whatever those decide, but not after any other operation.
 #pragma once
 
 #include <string>
@@ -14,5 +18,10 @@ namespace cctl::serve {
 [[nodiscard]] Result<std::string> readBasis(registry::Registers& registers,
                                             const Inventory& inventory,
                                             const ActionRequest& request);
+
+enum class Moment { kBeforeLock, kUnderLock };  // in the life of the request's command
+
+[[nodiscard]] Result<bool> basisHolds(registry::Registers& registers, const Inventory& inventory,
+                                      const ActionRequest& request, Moment moment);
 
 }  // namespace cctl::serve

@@ -23,6 +23,7 @@ struct ActionControl {
   std::string_view excludes{};  // the key of another option
   std::string_view value{};     // that the control gives an option that takes one
   std::string_view loss{};      // what the user must accept
+  bool needs_choice = false;    // it helps only with one of the options that exclude each other
 };
 
 // Null if the option has no row.

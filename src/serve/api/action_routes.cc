@@ -1,6 +1,8 @@
 // The routes that start, show and interrupt operations.
+#include <algorithm>
 #include <nlohmann/json.hpp>
 
+#include "serve/alerts/alert.h"
 #include "serve/api/actions.h"
 #include "serve/api/handlers.h"
 
@@ -42,11 +44,27 @@ Answer startAction(const Call& call, ActionSubject subject, const std::string& n
 
 }  // namespace
 
+Result<void> addServiceOfSilence(const Call& call, const std::string& id, Demand& demand) {
+  if (!call.principal.isLimitedToServices() || call.principal.role == ops::TokenRole::kDeploy)
+    return {};
+  CCTL_TRY(const auto silences, readSilences(call.api.cluster.registers(), call.api.clock.wall()));
+  const auto found = std::ranges::find(silences, id, &Silence::id);
+  if (found == silences.end())
+    return fail(Code::kNotFound, "there is no silence {}; it may have ended already", id);
+  if (!found->service.empty()) demand.services = {found->service};
+  return {};
+}
+
 Answer startOperation(const Call& call, ActionRequest request) {
   CCTL_CHECK(requestedWait(call));
   if (request.idempotency_key.size() > kLongestIdempotencyKey)
     return fail(Code::kUsage, "the idempotency key is longer than {} bytes",
                 kLongestIdempotencyKey);
+  if (request.services.empty()) request.services = call.demand.services;
+  request.on_refusal = [&audit = call.api.audit, token = request.token,
+                        text = request.command.text()](const std::string& why) {
+    audit.noteRefusal(token, text, why);
+  };
   request.command.reader = std::make_shared<Principal>(call.principal);
   request.command.authorize = [&api = call.api, secret = call.secret,
                                demand = call.demand](const Inventory& inventory) -> Result<void> {
@@ -86,8 +104,10 @@ Answer postFailoverAction(const Call& call) {
 
 Answer postAlertAction(const Call& call) { return startAction(call, ActionSubject::kAlerts, ""); }
 
-Answer getActions(const Call& /*call*/) {
-  return jsonResponse({{"format", 1}, {"actions", actionsJson()}});
+Answer getActions(const Call& call) {
+  return jsonResponse(
+      {{"format", 1},
+       {"actions", actionsJson(call.principal, *call.api.cluster.model().inventory())}});
 }
 
 Answer getOperations(const Call& call) {

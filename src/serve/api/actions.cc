@@ -5,6 +5,7 @@
 
 #include "base/split.h"
 #include "model/commands/command_row.h"
+#include "serve/api/access.h"
 #include "serve/api/action_controls.h"
 
 namespace cctl::serve {
@@ -91,7 +92,7 @@ Json controlJson(const ActionControl& control) {
 
 }  // namespace
 
-Json actionsJson() {
+Json actionsJson(const Principal& principal, const Inventory& inventory) {
   Json actions = Json::array();
   for (const auto& [subject, group] :
        {std::pair(ActionSubject::kService, "services"), std::pair(ActionSubject::kHost, "hosts"),
@@ -102,8 +103,13 @@ Json actionsJson() {
       if (name.empty()) continue;
       Json controls = Json::array();
       for (const ActionControl* control : controlsOf(row, subject == ActionSubject::kHost))
-        controls.push_back(controlJson(*control));
-      actions.push_back({{"group", group}, {"action", name}, {"controls", controls}});
+        if (mayUseOption(principal, row, control->key)) controls.push_back(controlJson(*control));
+      const Demand demand =
+          demandOfAction(subject == ActionSubject::kService ? "any" : "", std::string(row.name));
+      actions.push_back({{"group", group},
+                         {"action", name},
+                         {"allowed", !refusalOfDemand(principal, demand, inventory)},
+                         {"controls", controls}});
     }
   return actions;
 }

@@ -10,8 +10,8 @@ namespace cctl::serve {
 
 enum class ActionSubject { kService, kHost, kFailover, kAlerts };
 
-// Each action with the controls of its options.
-Json actionsJson();
+// Each action with the controls of its options, and whether a token for all services may use them.
+Json actionsJson(const Principal& principal, const Inventory& inventory);
 
 // `name` is a valid name of the service or host. kNotFound for an unknown action; kUsage or
 // kBadInput for a parameter that the action does not take, or whose value is invalid.

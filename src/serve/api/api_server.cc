@@ -138,16 +138,18 @@ Answer runRoute(const Route& route, const http::RequestTarget& target, Call& cal
   const bool reads_query = checks_itself && route.method == "GET";
   if (!reads_query)
     for (const auto& [name, value] : target.query) CCTL_CHECK(call.parameters.add(name, value));
+  if (checks_itself && !reads_query) CCTL_CHECK(call.parameters.addBody(call.request.body));
   if (route.access != Access::kOpen && route.access != Access::kLoginCode) {
+    // Without the query, in which Consul's clients may send their token.
+    call.text = fmt::format("{} /{}", route.method, fmt::join(target.path, "/"));
     CCTL_TRY(call.demand, demandOf(route, call));
     if (const auto refusal =
-            refusalOfDemand(call.principal, call.demand, *call.api.cluster.model().inventory()))
+            refusalOfDemand(call.principal, call.demand, *call.api.cluster.model().inventory())) {
+      call.api.audit.noteRefusal(call.principal.name, call.text, *refusal);
       return errorResponse(403, *refusal);
+    }
   }
-  if (reads_query) return route.handler(call);
-  if (checks_itself) {
-    CCTL_CHECK(call.parameters.addBody(call.request.body));
-  } else {
+  if (!checks_itself) {
     CCTL_CHECK(call.parameters.refuseOthers(route.parameters));
     CCTL_TRY(call.filter, filterOf(call.parameters));
   }

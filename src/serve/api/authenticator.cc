@@ -61,7 +61,7 @@ void Authenticator::recordUses(const std::vector<ops::ApiToken>& tokens) {
   for (const ops::ApiToken& token : tokens)
     if (const auto use = uses.find(token.digest);
         use != uses.end() && isUseWorthRecording(token, use->second))
-      std::ignore = ops::recordTokenUse(registers_, token.digest, use->second);
+      std::ignore = ops::recordTokenUse(registers_, token, use->second);
 }
 
 std::optional<Principal> Authenticator::find(const std::string& secret) {

@@ -18,6 +18,14 @@ struct Principal {
   std::string name;
   ops::TokenRole role = ops::TokenRole::kRead;
   ops::TokenLimits limits{};
+
+  bool isLimitedToServices() const {
+    return role == ops::TokenRole::kDeploy || !limits.services.empty();
+  }
+  // Whether its rollback may bring back a privilege, such as `user: root`.
+  bool mayRestorePrivilege() const {
+    return limits.allow_privileged || (role == ops::TokenRole::kOperate && !isLimitedToServices());
+  }
 };
 
 // Keeps a copy of the registry's tokens, so that they work without a quorum too. Thread-safe.

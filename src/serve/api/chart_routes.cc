@@ -1,6 +1,7 @@
 // The routes that give the samples of the charts.
 #include <cmath>
 #include <nlohmann/json.hpp>
+#include <utility>
 
 #include "protocol/records.h"
 #include "serve/api/host_survey.h"
@@ -38,16 +39,31 @@ Result<WallTime> chartStart(const Call& call) {
   return since.value_or(now - std::chrono::hours(1));
 }
 
-// The series may have been on other hosts before. Only a request with `since` asks all of them.
+// Whether the samples leave no time in which the instance could have been elsewhere.
+bool spansPeriod(const ChartPoints& samples, WallTime since) {
+  constexpr Millis kLongestGap = std::chrono::minutes(2);
+  for (const auto& [at, values] : samples)
+    if (at > since && at - std::exchange(since, at) > kLongestGap) return false;
+  return !samples.empty();
+}
+
+// The hosts whose stored points a chart needs. Finding the former ones takes a request to each.
+Result<SurveyedHosts> hostsOfChart(const Call& call, const Target& target, SurveyedHosts current,
+                                   const ChartPoints& recent, WallTime since) {
+  if (spansPeriod(recent, since) || !call.api.cluster.model().service(target.service))
+    return current;
+  CCTL_TRY(SurveyedHosts former, hostsSince(call, target, since));
+  current.merge(former);
+  return current;
+}
+
 Result<ChartPoints> storedPoints(const Call& call, const protocol::SeriesRequest& request,
-                                 const SurveyedHosts& current) {
+                                 const SurveyedHosts& hosts) {
   const auto ask = [&](ops::ShimClient& shim, Deadline deadline) {
     return shim.call<protocol::SeriesReply>(request, deadline, &call.gone);
   };
-  const bool asks_all = call.parameters.has("since") && request.key.kind != protocol::kHostSeries;
-  CCTL_TRY(const auto by_host,
-           surveyHosts<protocol::SeriesReply>(call, *call.api.cluster.model().snapshot(), ask,
-                                              asks_all ? std::nullopt : std::optional(current)));
+  CCTL_TRY(const auto by_host, surveyHosts<protocol::SeriesReply>(
+                                   call, *call.api.cluster.model().snapshot(), ask, hosts));
   // Proxies share the requests. An instance that moves is on one host at a time.
   const bool adds_up = request.key.kind == protocol::kRouteSeries;
   ChartPoints points;
@@ -63,7 +79,10 @@ Result<ChartPoints> storedPoints(const Call& call, const protocol::SeriesRequest
 
 // The samples in memory are finer than the stored ones, and replace them.
 ChartPoints joinPoints(const Call& call, ChartPoints stored, ChartPoints recent, WallTime since) {
-  if (!recent.empty()) stored.erase(stored.lower_bound(recent.begin()->first), stored.end());
+  std::erase_if(stored, [&](const auto& point) {
+    const auto sample = recent.upper_bound(point.first - protocol::kSeriesStep);
+    return sample != recent.end() && sample->first <= point.first;
+  });
   recent.merge(stored);
   if (call.parameters.has("since")) recent.erase(recent.begin(), recent.lower_bound(since));
   return recent;
@@ -144,10 +163,14 @@ Answer getUsage(const Call& call) {
   const bool is_of_instance = filter.service.has_value();
   const protocol::SeriesKey key{is_of_instance ? protocol::kInstanceSeries : protocol::kHostSeries,
                                 request.service, filter.index ? std::to_string(*filter.index) : ""};
-  CCTL_TRY(ChartPoints stored, storedPoints(call, {key, since}, {name}));
-  Json json =
-      chartJson(joinPoints(call, std::move(stored), recentUsage(usage, is_of_instance), since),
-                [&](const auto& values) { return usageSample(values, is_of_instance); });
+  ChartPoints recent = recentUsage(usage, is_of_instance);
+  SurveyedHosts hosts = {name};
+  if (is_of_instance) {
+    CCTL_TRY(hosts, hostsOfChart(call, {*filter.service, filter.index}, hosts, recent, since));
+  }
+  CCTL_TRY(ChartPoints stored, storedPoints(call, {key, since}, hosts));
+  Json json = chartJson(joinPoints(call, std::move(stored), std::move(recent), since),
+                        [&](const auto& values) { return usageSample(values, is_of_instance); });
   json["host"] = name.str();
   return jsonResponse(json);
 }
@@ -196,7 +219,10 @@ Answer getTraffic(const Call& call) {
   for (const protocol::TrafficPoint& point : protocol::sumTraffic(replies).history)
     recent[point.at] = protocol::seriesValues(point.rate);
   const protocol::SeriesKey key{protocol::kRouteSeries, request.service, request.route};
-  CCTL_TRY(ChartPoints stored, storedPoints(call, {key, since}, proxies));
+  CCTL_TRY(
+      const SurveyedHosts hosts,
+      hostsOfChart(call, {ServiceName(kIngressService), std::nullopt}, proxies, recent, since));
+  CCTL_TRY(ChartPoints stored, storedPoints(call, {key, since}, hosts));
   return jsonResponse(
       chartJson(joinPoints(call, std::move(stored), std::move(recent), since), trafficSample));
 }

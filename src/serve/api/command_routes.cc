@@ -188,7 +188,11 @@ Answer getLogs(const Call& call) {
   CCTL_TRY(CommandCall command, filteredCommand(call, "logs"));
   command.options.push_back(fmt::format("--lines={}", lines));
   if (call.filter.host) command.options.push_back("--host=" + call.filter.host->str());
-  CCTL_CHECK(call.parameters.time("until", WallTime{}));
+  const WallTime now = call.api.clock.wall();
+  CCTL_TRY(const auto since, call.parameters.time("since", now));
+  CCTL_TRY(const auto until, call.parameters.time("until", now));
+  if (since && until && *until < *since)
+    return fail(Code::kUsage, "the range ends before it begins");
   for (const char* name : {"until", "grep"})
     if (!call.parameters.text(name).empty())
       command.options.push_back(fmt::format("--{}={}", name, call.parameters.text(name)));

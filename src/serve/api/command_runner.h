@@ -49,7 +49,8 @@ struct CommandCall {
   std::string settings{};                               // see ops::encodeJobSettings(); empty: none
   // Checks the token again, for a command that may have waited for its lock.
   std::function<Result<void>(const Inventory&)> authorize{};
-  std::shared_ptr<const Principal> reader{};  // of its advice and its output
+  std::function<std::string()> interrupted_by{};  // the token, or ""
+  std::shared_ptr<const Principal> reader{};      // of its advice and its output
 
   std::string text() const;  // as an operator would type it
 };

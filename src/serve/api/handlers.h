@@ -7,6 +7,7 @@
 
 #include "http/message.h"
 #include "serve/api/access.h"
+#include "serve/api/access_audit.h"
 #include "serve/api/authenticator.h"
 #include "serve/api/change_feed.h"
 #include "serve/api/command_runner.h"
@@ -38,6 +39,7 @@ struct ApiState {
   ChangeFeed feed{cluster.model()};
   ConsulIndex consul_index;
   QuorumOutage quorum_outage{cluster.model(), clock};
+  AccessAudit audit{cluster, clock};
   Operations operations{cluster, runner, feed};
   ThreadBudget reader_threads{256};  // for requests that ask many hosts at once
   LogStreams log_streams{runner};
@@ -61,6 +63,7 @@ struct Call {
   Demand demand{};                          // that the principal was authorized for
   std::shared_ptr<void> slot{};             // counts it among the requests that contact hosts
   std::shared_ptr<PostedCommand> posted{};  // set by readPostedCommand()
+  std::string text{};                       // what it asks for, for the audit
 
   // False once the token is revoked or expired. Long requests check it.
   bool isStillAuthorized() const { return api.authenticator.find(secret).has_value(); }
@@ -157,6 +160,9 @@ Answer getLinks(const Call& call);
 Answer getTraffic(const Call& call);
 Answer getMetrics(const Call& call);
 
+// crash_routes.cc
+Answer getCrashes(const Call& call);
+
 // settings.cc
 Answer getSettings(const Call& call);
 
@@ -164,6 +170,9 @@ Answer getSettings(const Call& call);
 Answer getTimeline(const Call& call);
 
 // action_routes.cc
+// For a token that is limited to services, the end of a silence is about that silence's service.
+[[nodiscard]] Result<void> addServiceOfSilence(const Call& call, const std::string& id,
+                                               Demand& demand);
 Answer startOperation(const Call& call, ActionRequest request);
 Answer postServiceAction(const Call& call);
 Answer postHostAction(const Call& call);

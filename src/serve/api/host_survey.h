@@ -1,6 +1,7 @@
 // Asks many shims on behalf of one API request.
 #pragma once
 
+#include "ops/queries/instance_past.h"
 #include "protocol/traffic.h"
 #include "serve/api/handlers.h"
 
@@ -33,6 +34,19 @@ Result<std::map<HostName, Reply>> surveyHosts(const Call& call, const ClusterSna
   for (size_t i = 0; i < hosts.size(); ++i)
     if (results[i]) replies.emplace(hosts[i], std::move(*results[i]));
   return replies;
+}
+
+// The hosts that are up, and had one of the target's instances at `since` or later.
+inline Result<SurveyedHosts> hostsSince(const Call& call, const Target& target, WallTime since) {
+  const auto ask = [&](ops::ShimClient& shim, Deadline deadline) {
+    return shim.call<protocol::LogListReply>(ops::requestForPastOf(target), deadline, &call.gone);
+  };
+  CCTL_TRY(const auto replies,
+           surveyHosts<protocol::LogListReply>(call, *call.api.cluster.model().snapshot(), ask));
+  SurveyedHosts hosts;
+  for (const ops::InstanceStay& stay : ops::staysSince(since, target, replies))
+    hosts.insert(stay.where.host);
+  return hosts;
 }
 
 // An older shim answers with an error, and counts nothing.

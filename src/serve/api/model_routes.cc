@@ -7,6 +7,7 @@
 #include "model/config/dependency_graph.h"
 #include "model/config/master_service.h"
 #include "model/core/node_set.h"
+#include "model/place/placement.h"
 #include "ops/placement/scaling.h"
 #include "ops/plan/targets.h"
 #include "ops/serving/serving.h"
@@ -316,6 +317,18 @@ Json hostJson(const ClusterSnapshot& snapshot, const HostView& host, const HostU
   return json;
 }
 
+// All, or those that the `place` of the parameter allowed_for allows.
+Result<std::set<HostName>> allowedHosts(const Call& call, const Inventory& inventory) {
+  std::vector<HostName> hosts = inventory.host_order;
+  if (call.parameters.has("allowed_for")) {
+    const std::string service = call.parameters.text("allowed_for");
+    const Manifest* manifest = inventory.findService(ServiceName(service));
+    if (manifest == nullptr) return fail(noSuchService(service));
+    hosts = eligibleHosts(inventory, *manifest);
+  }
+  return std::set<HostName>(hosts.begin(), hosts.end());
+}
+
 }  // namespace
 
 Answer getOverview(const Call& call) {
@@ -415,10 +428,18 @@ Answer getService(const Call& call) {
 Answer getHosts(const Call& call) {
   CCTL_TRY(const std::string state, call.parameters.choice("state", hostStateNames()));
   const auto summary = call.api.summaries.current();
+  const Inventory& inventory = *summary->snapshot->inventory;
+  CCTL_TRY(const std::set<HostName> allowed, allowedHosts(call, inventory));
+  const auto is_found = [&](const HostView& host) {
+    return call.filter.searchFinds({host.name.str(), host.address}) ||
+           std::ranges::any_of(inventory.hosts.at(host.name).groups, [&](const std::string& group) {
+             return call.filter.searchFinds({group});
+           });
+  };
   std::vector<const HostView*> hosts;
   for (const auto& [name, host] : summary->snapshot->hosts)
-    if ((state.empty() || state == hostStateName(host->state)) &&
-        call.filter.searchFinds({name.str(), host->address}))
+    if ((state.empty() || state == hostStateName(host->state)) && allowed.contains(name) &&
+        is_found(*host))
       hosts.push_back(host.get());
   std::sort(hosts.begin(), hosts.end(), [](const HostView* a, const HostView* b) {
     const bool a_is_up = a->state == HostState::kUp;

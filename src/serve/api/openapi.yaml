@@ -161,6 +161,7 @@ paths:
       summary: List hosts, those that are not up first
       parameters:
         - {name: state, in: query, schema: {$ref: "#/components/schemas/HostState"}}
+        - {name: allowed_for, in: query, description: Only the hosts that this service's `place` allows, schema: {type: string}}
         - $ref: "#/components/parameters/q"
         - $ref: "#/components/parameters/offset"
         - $ref: "#/components/parameters/limit"
@@ -209,6 +210,40 @@ paths:
         - $ref: "#/components/parameters/limit"
       responses:
         "200": {description: A page, content: {application/json: {schema: {$ref: "#/components/schemas/JournalPage"}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /api/v1/crashes:
+    get:
+      summary: The crashes of a service or an instance, on every host that has had it, the newest first
+      description: Needs the parameter `service`.
+      parameters:
+        - $ref: "#/components/parameters/service"
+        - $ref: "#/components/parameters/index"
+        - {name: since, in: query, description: A duration such as 10m or a time, schema: {type: string, default: 24h}}
+        - $ref: "#/components/parameters/offset"
+        - $ref: "#/components/parameters/limit"
+      responses:
+        "200":
+          description: A page
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [format, total, offset, crashes, unread_hosts]
+                properties:
+                  format: {type: integer}
+                  total: {type: integer}
+                  offset: {type: integer}
+                  unread_hosts: {type: array, items: {type: string}, description: They may have more.}
+                  crashes:
+                    type: array
+                    items:
+                      type: object
+                      required: [instance, host, version, exit]
+                      properties:
+                        instance: {type: string}
+                        host: {type: string}
+                        version: {type: string}
+                        exit: {type: object, description: As in the events of a journal}
         default: {$ref: "#/components/responses/Error"}
   /api/v1/timeline:
     get:
@@ -329,6 +364,7 @@ paths:
       summary: Change a service
       description: >-
         Needs the role operate. The role deploy suffices for deploy, rollback, restart, start and stop.
+        The role oncall suffices for rollback, restart, start, drain and undrain, without `allow_degraded` and `no_rollback`.
         Each key of the body can be a query parameter instead. deploy needs `version`, unless
         the service has no release, and takes `force`, `canary_only`, `run_hooks`, `version_only`, `without_data`,
         `accept_links` and `no_rollback`. rollback takes `version` or `change`, `interrupt` and `no_rollback`.
@@ -348,7 +384,7 @@ paths:
     post:
       summary: Drain or undrain a host
       description: >-
-        Needs the role operate. drain takes `stop`, `leave` and `skip_unreachable`. undrain takes `back`. Both take
+        Needs the role operate. drain takes `stop`, `leave`, `keep_data` and `skip_unreachable`. undrain takes `back`. Both take
         `without_data`, `accept_links` and `allow_degraded`.
       parameters:
         - $ref: "#/components/parameters/name"
@@ -375,7 +411,7 @@ paths:
     post:
       summary: Add or end a silence
       description: >-
-        Needs the role operate. silence needs `duration`, and takes `event`, `host`, `service` and `reason`. Its result
+        Needs the role operate or oncall. silence needs `duration`, and takes `event`, `host`, `service` and `reason`. Its result
         is a Silence. unsilence needs `id`.
       parameters:
         - {name: action, in: path, required: true, schema: {enum: [silence, unsilence]}}
@@ -427,7 +463,7 @@ paths:
   /api/v1/operations/{id}/cancel:
     post:
       summary: Interrupt an operation, as Ctrl-C does
-      description: Needs the role operate or deploy.
+      description: Needs the role operate or deploy. The role oncall interrupts only its own operations.
       parameters: [{$ref: "#/components/parameters/id"}, {$ref: "#/components/parameters/wait"}]
       responses:
         "202": {$ref: "#/components/responses/Operation"}
@@ -470,7 +506,7 @@ components:
             additionalProperties: false
             properties:
               dry_run: {type: boolean}
-              basis: {type: string, description: "That of a dry run. If it no longer holds, the operation ends with exit code 7."}
+              basis: {type: string, description: "That of a dry run. If it no longer holds, the operation ends with exit code 7. With `lock_wait`, it also holds after the operation that the dry run would have waited for."}
               idempotency_key: {type: string}
               lock_wait: {type: string, description: A duration such as 30s}
               version: {type: string}
@@ -493,6 +529,7 @@ components:
               back: {type: boolean}
               without_data: {type: boolean}
               accept_links: {type: boolean}
+              keep_data: {type: boolean}
               allow_degraded: {type: boolean}
               duration: {type: string, description: Such as 30m or 2h}
               event: {type: string}
@@ -575,9 +612,9 @@ components:
       properties:
         format: {const: 1}
         name: {type: string}
-        role: {enum: [read, operate, deploy]}
+        role: {enum: [read, oncall, operate, deploy]}
         cluster: {type: string}
-        services: {type: array, items: {type: string}, description: Those of a token with the role deploy}
+        services: {type: array, items: {type: string}, description: The names and patterns to which the token is limited}
         settings: {type: boolean, description: Whether its deploys may bring their own settings}
         token: {type: string, description: Only in the answer to POST}
     State: {enum: [stopped, starting, ready, unhealthy, stopping, backoff, failed]}
@@ -1135,6 +1172,7 @@ components:
             properties:
               group: {enum: [services, hosts, failover, alerts], description: The first part of its path}
               action: {type: string}
+              allowed: {type: boolean, description: Whether this token may run it. `controls` has only the options that it may use.}
               controls:
                 type: array
                 items:

@@ -200,26 +200,29 @@ bool ApiOperation::wouldGoAhead(CommandRunner& runner, const CommandCall& dry_ru
 ApiOperation::Ending ApiOperation::runCommand(ClusterAccess& cluster, CommandRunner& runner) {
   Ending ending;
   CommandCall command = request_.command;
-  const auto read_basis = [&] {
-    return readBasis(cluster.registers(), *cluster.model().inventory(), request_);
-  };
-  const auto check_basis = [&]() -> Result<void> {
+  const auto check_basis = [&](const Inventory& inventory, Moment moment) -> Result<void> {
     if (request_.basis.empty()) return {};
-    CCTL_TRY(const std::string basis, read_basis());
-    ending.is_stale = basis != request_.basis;
-    if (!ending.is_stale) return {};
+    CCTL_TRY(const bool holds, basisHolds(cluster.registers(), inventory, request_, moment));
+    ending.is_stale = !holds;
+    if (holds) return {};
     return fail(Code::kStalePlan, "nothing was changed, because the dry run is out of date");
   };
   // Again under the lock, because the command may have waited for another one.
   command.authorize = [&](const Inventory& inventory) -> Result<void> {
     if (request_.command.authorize) CCTL_CHECK(request_.command.authorize(inventory));
-    return check_basis();
+    return check_basis(inventory, Moment::kUnderLock);
   };
+  command.interrupted_by = [this] {
+    const std::lock_guard lock(mutex_);
+    return interrupted_by_;
+  };
+  const std::shared_ptr<const Inventory> known = cluster.model().inventory();
   // Before the dry run, so that a change during it makes it stale.
-  if (command.dry_run && !command.terminal) ending.basis = read_basis().value_or("");
+  if (command.dry_run && !command.terminal)
+    ending.basis = readBasis(cluster.registers(), *known, request_).value_or("");
 
   Json result = Json::object();
-  const Result<int> code = check_basis().and_then([&] {
+  const Result<int> code = check_basis(*known, Moment::kBeforeLock).and_then([&] {
     return runner.run(command, request_.token, *this, *cancel_, [&](const std::string& text) {
       if (command.terminal) ending.output += text;
       result = parseJson(text).value_or(Json::object());
@@ -228,6 +231,8 @@ ApiOperation::Ending ApiOperation::runCommand(ClusterAccess& cluster, CommandRun
   if (!code) {
     result = runner.errorJson(code.error());
     ending.unprinted = code.error().code;
+    if (code.error().code == Code::kRefused && !command.dry_run && request_.on_refusal)
+      request_.on_refusal(code.error().message);
   }
   ending.exit = code ? *code : result.at("exit").get<int>();
   if (const Json error = result.value("error", Json()); error.is_string())
@@ -235,6 +240,8 @@ ApiOperation::Ending ApiOperation::runCommand(ClusterAccess& cluster, CommandRun
   ending.result = {dumpJson(result)};
   if (!command.terminal) {
     ending.verdict = runner.verdictOf(ending.exit, code ? result : Json());
+    if (command.words.back() == "unsilence" && ending.unprinted == Code::kNotFound)
+      ending.verdict.summary = "Already ended";
     if (ending.verdict.met_lock)
       ending.waivers = {"lock_wait"};
     else if (command.dry_run && !ending.verdict.went_through)
@@ -304,10 +311,12 @@ std::shared_ptr<ApiOperation> Operations::findOwn(const std::string& id) const {
   return found == all_.end() ? nullptr : *found;
 }
 
-Result<std::vector<std::string>> Operations::servicesOf(const std::string& id) const {
-  if (const auto own = findOwn(id)) return own->request().services;
+Result<OperationReach> Operations::reachOf(const std::string& id) const {
+  if (const auto own = findOwn(id))
+    return OperationReach{own->request().services, own->request().token};
   CCTL_TRY(OperationRecord record, readOperationRecord(cluster_.registers(), id));
-  return std::move(record.services);
+  return OperationReach{std::move(record.services),
+                        Json::parse(record.operation.text).value("by", "")};
 }
 
 Result<void> Operations::cancel(const std::string& id, const std::string& token) {

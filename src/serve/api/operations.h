@@ -3,6 +3,7 @@
 #pragma once
 
 #include <deque>
+#include <functional>
 #include <memory>
 #include <mutex>
 #include <optional>
@@ -29,8 +30,14 @@ struct ActionRequest {
   std::string idempotency_key{};  // may be empty
   bool is_exclusive = false;      // the key counts on all masters, so it starts only with a quorum
   std::string basis{};            // of the dry run that it confirms; see action_basis.h
+  std::function<void(const std::string& why)> on_refusal{};  // by the command itself
 
   std::string service() const { return services.size() == 1 ? services.front() : ""; }
+};
+
+struct OperationReach {
+  std::vector<std::string> services;
+  std::string token;  // that has started it
 };
 
 // Thread-safe.
@@ -110,7 +117,7 @@ class Operations {
   std::vector<std::shared_ptr<ApiOperation>> newestFirst() const;  // of this master
 
   // These take the operation of any master.
-  [[nodiscard]] Result<std::vector<std::string>> servicesOf(const std::string& id) const;
+  [[nodiscard]] Result<OperationReach> reachOf(const std::string& id) const;
   [[nodiscard]] Result<void> cancel(const std::string& id, const std::string& token);
   // Waits for its end, or for a progress entry after the number `after`, and omits the earlier
   // ones. kUnknownOutcome if its master has stopped reporting.

@@ -21,15 +21,17 @@ const CommandRow* findRemoteRow(const std::vector<std::string>& words) {
   return row != nullptr && row->isOn(Surface::kRemote) ? row : nullptr;
 }
 
-Result<void> checkRemoteOption(const CommandRow& row, const std::string& option) {
+Result<std::string> keyOfRemoteOption(const CommandRow& row, const std::string& option) {
   const std::string name = option.substr(0, option.find('='));
-  if (std::ranges::none_of(row.optionsOn(Surface::kRemote), [&](const CommandOption& one) {
-        return one.spelling() == name && one.has_value == (name != option);
-      }))
+  const std::vector<CommandOption> offered = row.optionsOn(Surface::kRemote);
+  const auto found = std::ranges::find_if(offered, [&](const CommandOption& one) {
+    return one.spelling() == name && one.has_value == (name != option);
+  });
+  if (found == offered.end())
     return fail(Code::kUsage, "'{} {}' needs SSH, and does not work through a master", row.name,
                 name);
   if (option.size() == name.size() + 1) return fail(Code::kUsage, "{} is empty", name);
-  return {};
+  return std::string(found->key);
 }
 
 Result<std::vector<Target>> targetsOfOperands(const CommandRow& row,
@@ -41,8 +43,10 @@ Result<std::vector<Target>> targetsOfOperands(const CommandRow& row,
   if (row.remote == RemoteOperands::kServiceAndCount && operands.size() == 2) operands.pop_back();
   if (row.remote == RemoteOperands::kSignalAndTargets && !operands.empty())
     operands.erase(operands.begin());
-  else if (row.remote != RemoteOperands::kTargets && operands.size() > 1)
+  else if (row.remote != RemoteOperands::kTargets &&
+           operands.size() > (row.remote == RemoteOperands::kNone ? 0U : 1U))
     return fail(Code::kUsage, "{} has too many arguments", row.name);
+  if (row.remote == RemoteOperands::kWord) operands.clear();
   if (row.remote == RemoteOperands::kHostOrInstance)
     std::erase_if(operands, [](const auto& one) { return !one.contains('/'); });
   std::vector<Target> targets;
@@ -81,7 +85,10 @@ Result<CommandReach> checkRemoteCommand(const CommandCall& call) {
   if (row == nullptr)
     return fail(Code::kUsage, "'{}' needs SSH, and does not work through a master",
                 fmt::join(call.words, " "));
-  for (const std::string& option : call.options) CCTL_CHECK(checkRemoteOption(*row, option));
+  std::vector<std::string> keys;
+  for (const std::string& option : call.options) {
+    CCTL_TRY(keys.emplace_back(), keyOfRemoteOption(*row, option));
+  }
   if (!call.settings.empty() &&
       (row->name != "deploy" || std::ranges::count(call.options, "--version-only") > 0))
     return fail(Code::kUsage, "only a deploy without --version-only takes settings");
@@ -92,11 +99,14 @@ Result<CommandReach> checkRemoteCommand(const CommandCall& call) {
                 formatDuration(kLongestLockWait));
   auto targets = targetsOfOperands(*row, call.operands);
   if (!targets) return fail(Code::kUsage, "{}", targets.error().message);
+  for (const std::string& option : call.options)
+    if (constexpr std::string_view kService = "--service="; option.starts_with(kService))
+      targets->push_back({ServiceName(option.substr(kService.size())), std::nullopt});
   const auto is_master = [](const Target& one) { return one.service.str() == kMasterService; };
   if (row->name == "stop" && std::ranges::any_of(*targets, is_master))
     return fail(Code::kUsage, "'stop {}' needs SSH, because no master could finish or undo it",
                 kMasterService);
-  return CommandReach{row, std::move(*targets)};
+  return CommandReach{row, std::move(*targets), std::move(keys)};
 }
 
 std::string encodeRemoteCommand(const RemoteCommand& command) {

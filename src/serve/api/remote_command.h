@@ -15,6 +15,7 @@ struct RemoteCommand {
 struct CommandReach {
   const CommandRow* row = nullptr;
   std::vector<Target> targets{};
+  std::vector<std::string> options{};  // their keys, such as "allow_degraded"
 };
 
 bool runsThroughMaster(const std::vector<std::string>& words);

@@ -56,9 +56,11 @@ Result<CheckedUpload> checkUploadAs(const Call& call, release::UploadHeader head
   CCTL_TRY(header.release.version, parseVersion(names[1]));
   SilentSink silent;
   UploadOperation upload(call, silent, call.gone);
-  CCTL_TRY(ops::ReleaseSource checked,
-           ops::checkUpload(upload.operation, std::move(header), call.principal.limits));
-  return std::make_shared<const ops::ReleaseSource>(std::move(checked));
+  auto checked = ops::checkUpload(upload.operation, std::move(header), call.principal.limits);
+  if (checked) return std::make_shared<const ops::ReleaseSource>(std::move(*checked));
+  if (checked.error().code == Code::kRefused)
+    call.api.audit.noteRefusal(call.principal.name, call.text, checked.error().message);
+  return fail(checked.error());
 }
 
 // `scratch` is null if only the header was sent.
@@ -130,14 +132,16 @@ Result<Demand> readPostedCommand(Call& call) {
   call.posted = std::make_shared<PostedCommand>(PostedCommand{command, reach, std::move(body)});
   Demand demand = demandOfCommand(reach);
   if (has_upload) demand.access = Access::kUpload;
+  demand.has_settings = !command.call.settings.empty();
+  if (reach.row->name == "alerts unsilence" && !command.call.operands.empty())
+    CCTL_CHECK(addServiceOfSilence(call, command.call.operands.front(), demand));
+  call.text = command.call.text();
   return demand;
 }
 
 Answer postCommand(const Call& call) {
   PostedCommand& posted = *call.posted;
   CommandCall& command = posted.command.call;
-  if (!command.settings.empty() && !call.principal.limits.settings)
-    return errorResponse(403, "this token was not created with --settings");
   command.reader = std::make_shared<Principal>(call.principal);
   CCTL_TRY(const bool has_upload, posted.rest.hasMore());
   if (has_upload) return streamDryRunOfUpload(call, command);

@@ -23,7 +23,7 @@ std::span<const Route> allRoutes() {
       {"GET", "/api/v1/services", kRead, getServices, "host health cells q offset limit"},
       {"GET", "/api/v1/services/*", kRead, getService, "cells", false, kPath},
       {"GET", "/api/v1/services/*/settings", kRead, getSettings, "", false, kPath},
-      {"GET", "/api/v1/hosts", kRead, getHosts, "state q offset limit"},
+      {"GET", "/api/v1/hosts", kRead, getHosts, "state allowed_for q offset limit"},
       {"GET", "/api/v1/hosts/*", kRead, getHost},
       {"GET", "/api/v1/endpoints", kRead, getEndpoints, "service offset limit", false, kFilter},
       {"GET", "/api/v1/dependencies", kRead, getDependencies, "service reverse"},
@@ -35,6 +35,8 @@ std::span<const Route> allRoutes() {
        true, kFilter},
       {"GET", "/api/v1/logs", kRead, getLogs, "service index host lines since until grep follow",
        true, kFilter},
+      {"GET", "/api/v1/crashes", kRead, getCrashes, "service index since offset limit", true,
+       kFilter},
       {"GET", "/api/v1/timeline", kRead, getTimeline, "service host all since until q offset limit",
        true},
       {"GET", "/api/v1/alerts", kRead, getAlerts, "", true},
@@ -49,10 +51,10 @@ std::span<const Route> allRoutes() {
       {"POST", "/api/v1/services/*/*", kOperate, postServiceAction, "*", false, kAction},
       {"POST", "/api/v1/hosts/*/*", kOperate, postHostAction, "*"},
       {"POST", "/api/v1/failover/*", kOperate, postFailoverAction, "*"},
-      {"POST", "/api/v1/alerts/*", kOperate, postAlertAction, "*"},
+      {"POST", "/api/v1/alerts/*", kOperate, postAlertAction, "*", false, kSilence},
       {"GET", "/api/v1/operations", kRead, getOperations, "service offset limit", false, kFilter},
       {"GET", "/api/v1/operations/*", kRead, getOperation, "wait after", false, kOperation},
-      {"POST", "/api/v1/operations/*/cancel", kOperate, postOperationCancel, "wait", false,
+      {"POST", "/api/v1/operations/*/cancel", kInterrupt, postOperationCancel, "wait", false,
        kOperation},
       {"POST", "/api/v1/commands", kRead, postCommand, "", true, kCommand},
       {"PUT", "/api/v1/services/*/releases/*", kUpload, putRelease, "", true, kPath},
@@ -78,13 +80,23 @@ Result<Demand> demandOf(const Route& route, Call& call) {
       demand.services = {call.captures[0]};
       break;
     case Scope::kAction:
-      return demandOfAction(call.captures[0], call.captures[1]);
+      return demandOfAction(call.captures[0], call.captures[1], call.parameters);
+    case Scope::kSilence:
+      if (call.captures[0] != "unsilence")
+        return demandOfAction(call.parameters.text("service"), "alerts " + call.captures[0],
+                              call.parameters);
+      demand = demandOfAction("", "alerts unsilence");
+      CCTL_CHECK(addServiceOfSilence(call, call.parameters.text("id"), demand));
+      break;
     case Scope::kFilter:
       if (call.parameters.has("service")) demand.services = {call.parameters.text("service")};
       break;
     case Scope::kOperation:
-      if (call.principal.role == ops::TokenRole::kDeploy) {  // it may take a read of the registry
-        CCTL_TRY(demand.services, call.api.operations.servicesOf(call.captures[0]));
+      // It may take a read of the registry, which the other tokens do not need.
+      if (call.principal.isLimitedToServices() || call.principal.role == ops::TokenRole::kOnCall) {
+        CCTL_TRY(OperationReach reach, call.api.operations.reachOf(call.captures[0]));
+        demand.services = std::move(reach.services);
+        demand.started_by = std::move(reach.token);
       }
       break;
     case Scope::kCommand:

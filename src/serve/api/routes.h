@@ -8,12 +8,13 @@
 
 namespace cctl::serve {
 
-// Where a request names the services that its handler keeps to. A token with the role deploy is
-// refused unless these are its own.
+// Where a request names the services that its handler keeps to. A token that is limited to
+// services is refused unless these are its own.
 enum class Scope {
   kCluster,    // nowhere
   kPath,       // the first wildcard
-  kAction,     // the same, unless the action moves instances to other hosts
+  kAction,     // the same; the second one is the action, which also decides the access
+  kSilence,    // the service of the silence; the wildcard is the action
   kFilter,     // the parameter `service`
   kOperation,  // the operation at the first wildcard
   kCommand,    // the command line in the body, which also decides the access

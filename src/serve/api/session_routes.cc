@@ -90,7 +90,7 @@ Answer postSession(const Call& call) {
     return errorResponse(401,
                          "the login link is unknown or has been used; log in with a token from "
                          "'clusterctl token add'");
-  call.api.cluster.log("api: the login link was used from " + call.request.peer);
+  call.api.audit.noteLogin(call.request.peer);
   Json json = sessionJson(call, {ops::kLoginTokenName, ops::TokenRole::kOperate});
   json["token"] = *secret;
   return jsonResponse(json);

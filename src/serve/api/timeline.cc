@@ -6,6 +6,8 @@
 #include <nlohmann/json.hpp>
 #include <sstream>
 
+#include "protocol/exit_events.h"
+
 namespace cctl::serve {
 namespace {
 
@@ -16,7 +18,7 @@ struct NotableKind {
   std::string_view category;
   Importance importance;
 };
-constexpr std::array<NotableKind, 19> kNotableKinds = {{
+constexpr std::array<NotableKind, 21> kNotableKinds = {{
     {"crash", "instance", Importance::kWarning},
     {"crash-loop", "instance", Importance::kCritical},
     {"failed", "instance", Importance::kCritical},
@@ -36,6 +38,8 @@ constexpr std::array<NotableKind, 19> kNotableKinds = {{
     {"failover-failed", "failover", Importance::kCritical},
     {"brake", "failover", Importance::kCritical},
     {"leader", "master", Importance::kInfo},
+    {"no-quorum", "master", Importance::kCritical},
+    {"quorum", "master", Importance::kInfo},
 }};
 
 const NotableKind* findNotable(std::string_view kind) {
@@ -118,6 +122,19 @@ TimelineEntry timelineEntryOf(const ops::HistoryEntry& entry) {
           std::nullopt,
           "",
           text};
+}
+
+void dateAtOutage(TimelineEntry& entry, const std::vector<ClusterEvent>& outages) {
+  constexpr Millis kBootSlack = std::chrono::minutes(1);  // a master may hear of the boot first
+  if (entry.text != protocol::kEndedWithHost) return;
+  std::optional<WallTime> began;
+  for (const ClusterEvent& event : outages) {
+    if (event.host != entry.host || event.at > entry.at) continue;
+    if (event.kind == "host-up" && entry.at - event.at > kBootSlack) began.reset();
+    if (event.kind == "host-down" || event.kind == "host-unreachable")
+      began = began.value_or(event.at);
+  }
+  entry.at = began.value_or(entry.at);
 }
 
 std::string searchedText(const TimelineEntry& entry) {

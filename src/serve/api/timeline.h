@@ -32,6 +32,9 @@ TimelineEntry timelineEntryOf(const ClusterEvent& event);
 TimelineEntry timelineEntryOf(const ops::HistoryEntry& entry);
 // Appends it to the earlier entries of its host. A repeated crash replaces the one before.
 void addFolded(TimelineEntry entry, std::vector<TimelineEntry>& entries);
+// A shim reports a process that has ended with its host only after the next boot. This moves such
+// an entry to the time when that host's outage began, if `outages`, oldest first, have it.
+void dateAtOutage(TimelineEntry& entry, const std::vector<ClusterEvent>& outages);
 // All that the page shows of it, for a search.
 std::string searchedText(const TimelineEntry& entry);
 Json timelineJson(const TimelineEntry& entry);

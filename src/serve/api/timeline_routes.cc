@@ -29,9 +29,10 @@ struct TimelineQuery {
            (filter.covers(event.service, event.host) ||
             (!event.from.empty() && filter.covers(event.service, event.from)));
   }
-  // The history of each affected service repeats the outage of a host.
+  // The history of each affected service repeats a failover, and the outage of a host.
   bool hasOwnEvent(const ops::HistoryEntry& entry) const {
-    return entry.change.action == "host-down" && !filter.service && !all;
+    const std::string& action = entry.change.action;
+    return !all && (action == "failover" || (action == "host-down" && !filter.service));
   }
   void add(const ClusterEvent& event, Entries& entries) const {
     if (!wants(event)) return;
@@ -139,10 +140,12 @@ Answer getTimeline(const Call& call) {
   Result<StoredEvents> stored = fail(Code::kNoQuorum, "the registry has no quorum");
   if (master.has_quorum) stored = readOutages(call.api.cluster.registers());
   if (!stored) warnings.push_back("stored outages cannot be read: " + stored.error().message);
-  for (const StoredEvent& one : mergeOutages(stored.value_or(StoredEvents()), outages, master.name))
-    query.add(one.event, entries);
+  std::vector<ClusterEvent> all_outages;
+  for (StoredEvent& one : mergeOutages(stored.value_or(StoredEvents()), outages, master.name))
+    query.add(all_outages.emplace_back(std::move(one.event)), entries);
   for (auto& [host, some] : journals) std::ranges::move(some, std::back_inserter(entries));
   for (auto& [host, some] : remembered) std::ranges::move(some, std::back_inserter(entries));
+  for (TimelineEntry& entry : entries) dateAtOutage(entry, all_outages);
   addHistory(call, query, entries);
 
   std::reverse(entries.begin(), entries.end());

@@ -1,5 +1,7 @@
 #include "serve/api/token_advice.h"
 
+#include <algorithm>
+
 #include "base/split.h"
 #include "serve/api/remote_command.h"
 
@@ -10,10 +12,16 @@ namespace {
 std::optional<Demand> demandOfStep(const NextStep& step) {
   CommandCall call;
   const std::vector<std::string_view> words = splitAt(step.command, " ");
-  for (size_t i = 1; i < words.size() && !words[i].starts_with("--"); ++i)
-    (runsThroughMaster(call.words) ? call.operands : call.words).emplace_back(words[i]);
-  const Result<CommandReach> reach = checkRemoteCommand(call);
+  for (size_t i = 1; i < words.size() && !words[i].starts_with("--"); ++i) {
+    call.words.emplace_back(words[i]);
+    if (call.operands.empty() && findCommandRow(call.words) != nullptr) continue;
+    call.words.pop_back();
+    call.operands.emplace_back(words[i]);
+  }
+  Result<CommandReach> reach = checkRemoteCommand(call);
   if (!reach || !step.do_first.empty()) return std::nullopt;
+  for (const CommandOption& option : reach->row->optionsOn(Surface::kRemote))
+    if (std::ranges::contains(words, option.spelling())) reach->options.emplace_back(option.key);
   return demandOfCommand(*reach);
 }
 

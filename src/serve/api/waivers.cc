@@ -3,13 +3,33 @@
 #include <algorithm>
 #include <map>
 
+#include "serve/api/access.h"
 #include "serve/api/action_controls.h"
 
 namespace cctl::serve {
+namespace {
+
+using Keys = std::vector<std::string_view>;
+
+// The most harmful options come last, and are dropped first.
+Keys withoutNeedless(Keys needed, const std::function<bool(const Keys&)>& works) {
+  for (size_t i = needed.size(); i-- > 0;) {
+    Keys fewer = needed;
+    std::erase(fewer, needed[i]);
+    if (works(fewer)) needed = fewer;
+  }
+  return needed;
+}
+
+bool losesData(const Keys& keys) {
+  return std::ranges::any_of(keys,
+                             [](std::string_view key) { return !findControl(key)->loss.empty(); });
+}
+
+}  // namespace
 
 std::vector<std::string> findWaivers(const CommandCall& refused, bool is_for_host,
                                      const std::function<bool(const CommandCall&)>& goes_ahead) {
-  using Keys = std::vector<std::string_view>;
   const CommandRow* row = findCommandRow(refused.words);
   if (row == nullptr) return {};
   const auto is_set = [&](std::string_view key) {
@@ -25,23 +45,29 @@ std::vector<std::string> findWaivers(const CommandCall& refused, bool is_for_hos
 
   Keys combinable;
   Keys choices = {""};  // of options that exclude each other; "" is none of them
-  for (const ActionControl* control : controlsOf(*row, is_for_host))
-    if (control->waives && !is_set(control->key) && !is_set(control->excludes))
+  bool has_chosen = false;
+  for (const ActionControl* control : controlsOf(*row, is_for_host)) {
+    has_chosen |= !control->excludes.empty() && is_set(control->key);
+    if (control->waives && !is_set(control->key) && !is_set(control->excludes) &&
+        (!refused.reader || mayUseOption(*refused.reader, *row, control->key)))
       (control->excludes.empty() ? combinable : choices).push_back(control->key);
+  }
 
-  std::vector<std::string> waivers;
+  std::vector<Keys> ways;
   for (const std::string_view choice : choices) {
     Keys needed = combinable;
-    if (!choice.empty()) needed.insert(needed.begin(), choice);
-    if (!works(needed)) continue;
-    for (size_t i = needed.size(); i-- > 0;) {
-      Keys fewer = needed;
-      std::erase(fewer, needed[i]);
-      if (works(fewer)) needed = fewer;
-    }
-    for (const std::string_view key : needed)
-      if (std::ranges::count(waivers, key) == 0) waivers.emplace_back(key);
+    if (!choice.empty())
+      needed.insert(needed.begin(), choice);
+    else if (!has_chosen)
+      std::erase_if(needed, [](std::string_view key) { return findControl(key)->needs_choice; });
+    if (works(needed)) ways.push_back(withoutNeedless(std::move(needed), works));
   }
+  if (!std::ranges::all_of(ways, losesData)) std::erase_if(ways, losesData);
+
+  std::vector<std::string> waivers;
+  for (const Keys& way : ways)
+    for (const std::string_view key : way)
+      if (std::ranges::count(waivers, key) == 0) waivers.emplace_back(key);
   return waivers;
 }
 

@@ -10,8 +10,9 @@
 
 namespace cctl::serve {
 
-// The keys of the options that some way forward needs; empty if there is none. Of two ways, the
-// one with the more harmful option is named only if the other needs a choice such as `stop`.
+// The keys of the options that some way forward needs; empty if there is none. A way that loses
+// data is named only if there is no other. Options that the command's token may not use are not
+// tried.
 std::vector<std::string> findWaivers(const CommandCall& refused, bool is_for_host,
                                      const std::function<bool(const CommandCall&)>& goes_ahead);
 

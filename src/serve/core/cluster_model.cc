@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <nlohmann/json.hpp>
 #include "model/core/utf8.h"
+#include "protocol/exit_events.h"
 
 #include "serve/core/expiries.h"
 
@@ -50,7 +51,9 @@ static std::vector<std::string> linesBeforeCrash(const protocol::Event& event) {
 }
 
 ClusterEvent journalEventOf(const HostName& host, const protocol::Event& event) {
+  const bool is_crash = event.exit && event.reason == protocol::kCrashReason;
   const std::string kind = event.alert ? protocol::encode(event).at("alert").get<std::string>()
+                           : is_crash  ? "crash"
                                        : protocol::eventName(event.kind);
   return {0,
           event.at,

@@ -163,7 +163,7 @@ struct ClusterEvent {
   WallTime at{};
   // The alert or event name of a journal entry ("crash", "ready", …), or one of the master's:
   // "host-down", "host-unreachable", "host-up", "failover", "failover-failed", "brake", "leader",
-  // "service-down", "service-up".
+  // "service-down", "service-up", "no-quorum", "quorum".
   std::string kind;
   std::string host;
   std::string service;

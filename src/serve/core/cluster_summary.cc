@@ -7,6 +7,7 @@
 #include "ops/queries/status_feed.h"
 #include "ops/serving/serving.h"
 #include "ops/state/operator_state.h"
+#include "ops/state/task_run.h"
 #include "serve/core/replica_sets.h"
 
 namespace cctl::serve {
@@ -85,6 +86,12 @@ void findPlacedInstances(const ClusterSnapshot& snapshot, ServiceSummary& servic
   sortRows(service.rows);
 }
 
+bool hasFailedLastRun(const protocol::InstanceStatus& status, const ops::Desired& desired) {
+  if (!status.job) return false;
+  const protocol::JobStatus job = ops::jobWithTaskRun(status, &desired);
+  return job.last_run && !job.last_run->succeeded;
+}
+
 ServiceHealth healthOf(const ServiceSummary& service, bool is_interrupted, WallTime now) {
   const bool is_down =
       service.desired > 0 &&
@@ -98,8 +105,11 @@ ServiceHealth healthOf(const ServiceSummary& service, bool is_interrupted, WallT
   if (service.desired == 0)
     return service.shouldServe() ? ServiceHealth::kDown : ServiceHealth::kStopped;
   if (is_down) return ServiceHealth::kDown;
-  const bool is_shaky = std::ranges::any_of(service.instances, [now](const InstanceRow& row) {
-    return row.keepsCrashing(now) || (row.status != nullptr && row.status->hasLapsed());
+  const bool is_shaky = std::ranges::any_of(service.instances, [&](const InstanceRow& row) {
+    const ops::Desired& desired = service.view->desired;
+    return row.keepsCrashing(now) || ops::isStopped(desired, row.index) ||
+           (row.status != nullptr &&
+            (row.status->hasLapsed() || hasFailedLastRun(*row.status, desired)));
   });
   return service.ready < service.desired || is_shaky ? ServiceHealth::kDegraded
                                                      : ServiceHealth::kHealthy;

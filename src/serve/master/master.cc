@@ -108,9 +108,8 @@ class RunningMaster final : public Master, private SessionListener {
     noteQuorum(now.problem);
     if (before.leads && !now.leads) log("no longer the leader, because the lease has expired");
     if (!now.leader.empty() && (now.leader != before.leader || is_new_term))
-      context_.announce(
-          "leader", {}, {},
-          fmt::format("{} leads, in term {}", now.leads ? "this master" : now.leader, now.term));
+      context_.announce("leader", {}, {},
+                        fmt::format("{} leads, in term {}", now.leader, now.term));
     if (has_quorum) refresh();
     if (now.leads && (!before.leads || is_new_term)) takeOver();
   }
@@ -121,13 +120,15 @@ class RunningMaster final : public Master, private SessionListener {
     const std::lock_guard lock(quorum_mutex_);
     quorum_problem_ = problem;
     if (problem.empty()) {
-      if (std::exchange(is_quorum_logged_, false)) log("the registry answers again");
+      if (std::exchange(is_quorum_logged_, false))
+        context_.announce("quorum", {}, {}, "the registry answers again");
       return;
     }
     slow_jobs_->post("log the quorum", kWorthALine, [this] {
       const std::lock_guard later(quorum_mutex_);
       if (!quorum_problem_.empty() && !std::exchange(is_quorum_logged_, true))
-        log("deciding nothing until the registry answers: " + quorum_problem_);
+        context_.announce("no-quorum", {}, {},
+                          "deciding nothing until the registry answers: " + quorum_problem_);
     });
   }
 

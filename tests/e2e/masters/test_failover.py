@@ -144,10 +144,13 @@ class FaultyMasterTest(FailureCase):
         self.deploy("web", [1, 2, 3], count=1, more=FAILOVER)
         pids = self.servers(1, "web")
         master = self.master()
+        master.get("overview")  # its token needs a quorum
         for host in 2, 3:
             self.c.bed.kill(host)
         master.await_log("deciding nothing until the registry answers")
         self.assertFalse(master.health()["leads"])
+        wait_for(lambda: master.get("timeline", q="no-quorum")["entries"], what="the row of the lost quorum")
+        self.assertTrue(master.get("timeline", q=f"{master.get('overview')['master']['name']} leads")["entries"])
         self.assertEqual(master.stop(), 0)
         self.assertEqual((self.servers(1, "web"), self.seen_on(1, "web")), (pids, ["host1 ready"]))
 

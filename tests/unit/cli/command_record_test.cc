@@ -41,6 +41,7 @@ std::string rolesText(const std::function<serve::Demand(const std::string&)>& de
     if (!serve::refusalOfDemand(token, demand_on(service), twoServices())) text += label;
   };
   add(ops::TokenRole::kRead, "own", " read");
+  add(ops::TokenRole::kOnCall, "own", " oncall");
   add(ops::TokenRole::kOperate, "own", " operate");
   add(ops::TokenRole::kDeploy, "own", " deploy-own");
   add(ops::TokenRole::kDeploy, "other", " deploy-other");
@@ -71,8 +72,9 @@ std::string remoteText(const CommandShape& command, const Words& words) {
     if (const auto reach = serve::checkRemoteCommand({words, operands}))
       text += fmt::format(" [{}: {} targets]", fmt::join(operands, " "), reach->targets.size());
   return text + "\n  remote roles:" + rolesText([&](const std::string& service) {
-           const Words operands =
-               words.front() == "signal" ? Words{"HUP", service + "/0"} : Words{service + "/0"};
+           Words operands = {service + "/0"};
+           if (words.front() == "signal") operands.insert(operands.begin(), "HUP");
+           if (words == Words{"alerts"}) operands.clear();
            return serve::demandOfCommand(serve::checkRemoteCommand({words, operands}).value());
          }) +
          "\n";

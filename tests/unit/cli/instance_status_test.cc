@@ -5,6 +5,23 @@
 namespace cctl::cli {
 namespace {
 
+TEST_CASE("an instance that a rollout still observes gets no advice to publish it") {
+  protocol::InstanceStatus status;
+  status.service = "web";
+  status.version = "2";
+  status.state = protocol::InstanceState::kReady;
+  status.current = status.wanted = true;
+  ops::Desired desired;
+  desired.version = "2";
+  desired.placement[0] = "host1";
+  const ServiceEndpoints none;
+  const auto note = [&] { return instanceNote(status, HostName("host1"), {&desired, &none}); };
+  CHECK(note().contains("clusterctl sync"));
+  desired.version = "1";
+  desired.rolling_to = "2";
+  CHECK_FALSE(note().contains("clusterctl sync"));
+}
+
 TEST_CASE("the note of a scheduled job has its last and next run") {
   protocol::InstanceStatus status;
   const auto note = [&] { return instanceNote(status, HostName("host1"), {}); };

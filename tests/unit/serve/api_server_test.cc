@@ -290,10 +290,11 @@ TEST_CASE_FIXTURE(ApiWithDeployToken,
     if (own.status != 403)
       allowed.push_back(route.pattern.substr(std::string_view("/api/v1/").size()));
   }
-  CHECK(fmt::format("{}", fmt::join(allowed, " ")) ==
-        "instances services/* services/*/settings endpoints status history events logs usage "
-        "usage/latest traffic links services/*/releases services/*/* operations operations/* "
-        "operations/*/cancel commands services/*/releases/*");
+  CHECK(
+      fmt::format("{}", fmt::join(allowed, " ")) ==
+      "instances services/* services/*/settings endpoints status history events logs crashes usage "
+      "usage/latest traffic links services/*/releases services/*/* operations operations/* "
+      "operations/*/cancel commands services/*/releases/*");
   CHECK(sendAs(deploy, "POST", "/api/v1/services/web/migrate?index=0").status == 403);
 }
 

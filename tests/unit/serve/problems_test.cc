@@ -233,6 +233,8 @@ TEST_CASE_FIXTURE(ThreeInstances, "a token is told whom to ask for what it canno
   CHECK(advice(ops::TokenRole::kOperate, "data backup db") == "next: clusterctl data backup db");
   CHECK(advice(ops::TokenRole::kRead, "rollback web --change 12345678")
             .starts_with("next: ask someone with a token of the role operate"));
+  CHECK(advice(ops::TokenRole::kOnCall, "rollback web") == "next: clusterctl rollback web");
+  CHECK(advice(ops::TokenRole::kOnCall, "rollback web --allow-degraded").starts_with("next: ask"));
   CHECK(advice(ops::TokenRole::kOperate, "sync") ==
         "next: ask someone with SSH access to run clusterctl sync");
 }
@@ -273,7 +275,7 @@ TEST_CASE_FIXTURE(ThreeInstances, "a stopped instance is a problem unless an ope
   CHECK(problems() == "instance/host2/web/1 ");
   cluster.changeService("web", [](ServiceView& view) { view.desired.held[1] = {}; });
   CHECK(problems().empty());
-  CHECK(health() == ServiceHealth::kHealthy);
+  CHECK(health() == ServiceHealth::kDegraded);
 }
 
 TEST_CASE_FIXTURE(ThreeInstances, "a missing instance is a problem except during a rollout") {
@@ -424,6 +426,13 @@ TEST_CASE_FIXTURE(ThreeInstances, "a job's missed run is a problem") {
     host.instances.front().job.emplace().missed_run = WallTime(Millis(1'000));
   });
   CHECK(problems() == "missed-run/host2/web/1 ");
+}
+
+TEST_CASE_FIXTURE(ThreeInstances, "a job whose last run has failed is not healthy") {
+  cluster.model().updateHost(HostName("host1"), [](HostView& host) {
+    host.instances.front().job.emplace().last_run.emplace().succeeded = false;
+  });
+  CHECK(health() == ServiceHealth::kDegraded);
 }
 
 TEST_CASE_FIXTURE(ThreeInstances, "a job's run that blocks the next one is a problem") {

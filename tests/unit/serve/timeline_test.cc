@@ -1,4 +1,5 @@
 #include "serve/api/timeline.h"
+#include "protocol/exit_events.h"
 
 #include <doctest/doctest.h>
 
@@ -23,6 +24,28 @@ TEST_CASE("timeline: repeated crashes of an instance fold, until it has run for 
   CHECK(rows[1].first_at == WallTime(Millis(10'000)));
   CHECK(rows[1].at == WallTime(Millis(30'000)));
   CHECK(rows[0].count + rows[2].count == 2);
+}
+
+TEST_CASE("timeline: a crash counts without an alert, and a requested exit does not") {
+  protocol::Event exit;
+  exit.kind = protocol::EventKind::kExit;
+  exit.exit.emplace();
+  CHECK(journalEventOf(HostName("host1"), exit).kind == "exit");
+  exit.reason = protocol::kCrashReason;
+  CHECK(journalEventOf(HostName("host1"), exit).kind == "crash");
+  CHECK_FALSE(journalEventOf(HostName("host1"), exit).is_alert);
+}
+
+TEST_CASE("timeline: a process that has ended with its host is dated at that outage") {
+  const auto dated = [](const std::vector<ClusterEvent>& outages) {
+    TimelineEntry lost = timelineEntryOf(eventAt(5'000, "lost", 0));
+    lost.text = protocol::kEndedWithHost;
+    dateAtOutage(lost, outages);
+    return lost.at;
+  };
+  const ClusterEvent down = eventAt(1'000, "host-down");
+  CHECK(dated({down, eventAt(4'999, "host-up")}) == down.at);
+  CHECK(dated({down, eventAt(1'100, "host-up")}) == eventAt(5'000, "lost").at);
 }
 
 TEST_CASE("timeline: a drain shows without the options for input and output") {

@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "serve/api/action_controls.h"
+#include "serve/api/authenticator.h"
 
 namespace cctl::serve::waivers_test {
 namespace {
@@ -37,6 +38,26 @@ TEST_CASE("waivers: each of two options that exclude each other is tried alone")
   };
   CHECK(findWaivers({{"drain"}}, true, needs_one) == Keys{"leave", "stop"});
   CHECK(findWaivers({{"drain"}}, false, needs_one).empty());
+}
+
+TEST_CASE("waivers: a way that loses data is named only if there is no other") {
+  const auto can_keep = [](const CommandCall& call) {
+    return has(call, "--keep-data") ? has(call, "--leave") : has(call, "--without-data");
+  };
+  CHECK(findWaivers({{"drain"}}, true, can_keep) == Keys{"leave", "keep_data"});
+  CHECK(findWaivers({{"drain"}, {}, {"--leave"}}, true, can_keep) == Keys{"keep_data"});
+  const auto must_lose = [](const CommandCall& call) { return has(call, "--without-data"); };
+  CHECK(findWaivers({{"migrate"}}, false, must_lose) == Keys{"without_data"});
+}
+
+TEST_CASE("waivers: a token is not advised an option that it may not use") {
+  CommandCall call{{"restart"}};
+  call.reader = std::make_shared<Principal>(Principal{"pager", ops::TokenRole::kOnCall});
+  const auto needs = [&](const char* option) {
+    return findWaivers(call, false, [&](const CommandCall& one) { return has(one, option); });
+  };
+  CHECK(needs("--allow-degraded").empty());
+  CHECK(needs("--skip-unreachable") == Keys{"skip_unreachable"});
 }
 
 }  // namespace
