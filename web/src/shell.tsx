@@ -2,8 +2,8 @@
 import { useEffect, useLayoutEffect } from "preact/hooks";
 
 import { dialog } from "./actions/action";
+import { OperationCards } from "./actions/cards";
 import { ActionDialog } from "./actions/dialog";
-import { RunningOperations } from "./actions/progress";
 import { Silences, useSilences } from "./api/alerts";
 import { logOut } from "./api/client";
 import { connection, followCluster } from "./api/live";
@@ -130,7 +130,7 @@ export function Shell({ session }: { session: Session }) {
           )}
         </div>
         <Silences.Provider key={pageKey} value={silences}>{pageFor(path, overview)}</Silences.Provider>
-        <div class="operations"><RunningOperations /></div>
+        <div class="operations"><OperationCards /></div>
       </main>
       <ActionDialog />
     </>

@@ -232,6 +232,8 @@ const STEPS = {
     };
     const withCanary = await act("services/api", "Deploy", { prepare });
     assert.deepEqual(versionsOf(withCanary).sort(), ["1", "2"]);
+    await appears("stopped after the canary", card("History"));
+    assert.equal(await card("The last deploy").count(), 0);
     await button("Finish the deploy of api", card("current problem")).click();
     assert.match(await followAdviceAndConfirm(), /^Done/);
     assert.deepEqual(versionsOf(await agreeWithStatus()), ["2"]);

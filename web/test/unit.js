@@ -121,10 +121,15 @@ test("the silence of a problem covers it, and nothing of other hosts or services
   assert.equal(lib.matchersText(lib.matchersFor(problems[0])), "all alerts of web on a");
 });
 
-test("a requested stop does not replace the last crash", () => {
-  const events = [{ kind: "exit", alert: "crash", exit: { signal: 11 } }, { kind: "exit", exit: { signal: 15 } }];
-  assert.equal(lib.lastCrashAmong(events).signal, 11);
-  assert.equal(lib.lastCrashAmong(events.slice(1)), undefined);
+test("a later crash of a loop is a failure, although it has no alert", () => {
+  const exitOf = (index, more) => ({ kind: "exit", service: "web", index, host: "a", exit: {}, ...more });
+  const failures = lib.failuresAmong([exitOf(0, { reason: "crash" }), exitOf(1)], "");
+  assert.deepEqual(failures.map(({ instance }) => instance), ["web/0"]);
+});
+
+test("a sample without neighbors gets a dot", () => {
+  assert.deepEqual(lib.lonelyIndexes([0]), [0]);
+  assert.deepEqual(lib.lonelyIndexes([1, 2, null, 3, null, 4, 5]), [3]);
 });
 
 test("a search says whether it was cut", () => {

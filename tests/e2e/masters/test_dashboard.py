@@ -2,13 +2,12 @@
 
 import json
 import os
-import struct
 import sys
 import time
 import unittest
 from pathlib import Path
 
-from browser import BrowserTest, needs_node, run_script
+from browser import BrowserTest, needs_node, run_script, store_points
 from harness import TOP, wait_for
 from ingress_harness import ECHO, load, self_signed
 from serve_harness import Master
@@ -250,6 +249,7 @@ class InstalledLeaderPageTest(OutagePageTest):
         self.follow("stop at a canary, and finish", "interrupt a deploy that hangs",
                     "lose the leader during a deploy that hangs",
                     killLeader=[str(word) for word in c.bed.exec_command(1, "kill", "-KILL", str(leader["pid"]))])
+        self.assertRegex(c.run("history", "api").stdout, r"the token operate-\d+ has interrupted it")
 
 
 class RoutePageTest(OutagePageTest):
@@ -281,33 +281,14 @@ class NothingServesPageTest(OutagePageTest):
             log.until("line", lambda line: line["text"] == "up on host3")
 
 
-def crc32c(data):
-    crc = 0xFFFFFFFF
-    for byte in data:
-        crc ^= byte
-        for _ in range(8):
-            crc = crc >> 1 ^ (0x82F63B78 if crc & 1 else 0)
-    return crc ^ 0xFFFFFFFF
-
-
 @needs_node
 class ChartPageTest(BrowserTest):
     HOSTS = 1
 
-    def store_points(self, steps):
-        """Writes the host's five-minute means as shim/records/series_store.cc does."""
-        path = Path(self.c.live_path(1, "shim/series/host@@@1"))
-        path.parent.mkdir(exist_ok=True)
-        with open(os.open(path, os.O_WRONLY | os.O_CREAT, 0o644), "wb") as ring:
-            for step in steps:
-                point = struct.pack("=I5f", step, 0.5, 2 ** 30, 2 ** 30, 0, 0)
-                ring.seek(step % (7 * 288 + 1) * 28)
-                ring.write(point + struct.pack("=I", crc32c(point)))
-
     def test_charts_cross_midnight_and_a_change_of_the_clocks(self):
         self.c.run("bootstrap")
         now = int(time.time()) // 300
-        self.store_points(range(now - 300, now + 1))
+        store_points(self.c, 1, "host@@@1", range(now - 300, now + 1))
         master = self.enterContext(Master(self.c))
         wait_for(lambda: master.get("hosts/host1")["state"] == "up", what="the host's session")
         done = run_script("charts.js", {"url": master.url, "token": master.token("read"), "newest": now * 300})

@@ -9,7 +9,7 @@ export type Options = Record<string, string | number | boolean | undefined>;
 /** An operand. The master lists the controls of the options. */
 export type Field =
   | { type: "version"; key: "version"; service: string; onlyGood: boolean }
-  | { type: "host"; key: "to" }
+  | { type: "host"; key: "to"; service: string }
   | { type: "count"; key: "count" }
   | { type: "duration"; key: "duration"; endless?: string };
 
@@ -45,6 +45,9 @@ export type Dialog =
   | { operation: string; title: string; origin?: Action }
   | { change: HistoryEntry; title: string };
 export const dialog = new Store<Dialog | null>(null);
+
+/** The master's summary if a colleague has ended the silence first. */
+export const ALREADY_ENDED = "Already ended";
 
 const STOP_EFFECT = "A stopped instance stays stopped across reboots and deploys, until you start it.";
 
@@ -131,7 +134,7 @@ export function undrainInstance(service: string, index: number): Action {
 export function migrate(service: string, index: number): Action {
   return {
     ...serviceAction("Migrate", "migrate", service, index),
-    fields: [{ type: "host", key: "to" }],
+    fields: [{ type: "host", key: "to", service }],
     effect: "The instance's data directory moves with it only if the service is stateful.",
   };
 }
@@ -209,7 +212,7 @@ export function actionOfStep({ label, parameters }: NextStep, path: string): Act
   if (name === "stop") return { ...action, title: `Stop ${target}`, effect: STOP_EFFECT, dangerous: true };
   if (label === "Finish") return { ...action, title: `Finish the ${name === "migrate" ? "move" : name} of ${target}` };
   if (name !== "migrate") return action;
-  const move: Action = { ...action, title: label, fields: [{ type: "host", key: "to" }] };
+  const move: Action = { ...action, title: label, fields: [{ type: "host", key: "to", service }] };
   if (!options.without_data) return move;
   const host = parameters.from ?? "its host";
   const warning = `The data of ${service} stays on ${host}. The moved instance starts empty, or with an outdated ` +

@@ -7,6 +7,7 @@ import type { Operation } from "../api/types";
 import { Checkbox } from "../components/controls";
 import { Callout } from "../components/layout";
 import { dialog, type Options, type Proposal, titleOf } from "./action";
+import { remember } from "./confirmed";
 import { isRequired, OptionField } from "./fields";
 import { OptionControls, useControls } from "./option_controls";
 import { downtimeOf, Plan } from "./plan";
@@ -57,6 +58,7 @@ export function Confirmation({ action, notice, onClose }: Proposal & { onClose: 
     try {
       const body = { ...options, basis: planned?.basis, reason: reason || undefined, idempotency_key: idempotencyKey };
       const { id } = await post<Operation>(action.path, body);
+      remember({ id, title });
       dialog.set({ operation: id, title, origin: { ...action, options } });
     } catch (failure) {
       setSubmission({ error: messageOf(failure) });
@@ -86,7 +88,7 @@ export function Confirmation({ action, notice, onClose }: Proposal & { onClose: 
         )}
         <h3>Dry run</h3>
         <div class="plan" aria-live="polite">
-          {planned && <Plan action={action} dryRun={planned} controls={controls} />}
+          {planned && <Plan action={{ ...action, options }} dryRun={planned} controls={controls} />}
           {error && <Callout tone="bad">{error}</Callout>}
           {(error ?? (planned && !planned.went_through)) && (
             <p><button type="button" class="small" onClick={() => change({})}>Try again</button></p>
@@ -94,14 +96,15 @@ export function Confirmation({ action, notice, onClose }: Proposal & { onClose: 
           {complete && !planned && !error && <p class="muted">Planning…</p>}
           {submission.error && <Callout tone="bad">{submission.error}</Callout>}
         </div>
+      </div>
+      <div class="dialog-footer">
+        {/* Here it stays in view beside the button that it enables, however long the plan is. */}
         {loss && (
           <Callout tone="bad">
             <p><strong>This loses data.</strong> {loss.warning}</p>
             <Checkbox checked={consents} onChange={setConsents}>{loss.consent}</Checkbox>
           </Callout>
         )}
-      </div>
-      <div class="dialog-footer">
         <button type="button" onClick={onClose}>Cancel</button>
         <button class={harmful || loss ? "danger" : "primary"} disabled={!mayConfirm}>{title}</button>
       </div>

@@ -1,6 +1,7 @@
 // The operands of an action.
 import { useLayoutEffect } from "preact/hooks";
 
+import { url } from "../api/client";
 import { useReleases } from "../api/releases";
 import { useResource } from "../api/resource";
 import type { Host, Page } from "../api/types";
@@ -44,8 +45,8 @@ function VersionField({ service, onlyGood, value, onChange }: ChoiceProps & { se
   );
 }
 
-function HostField({ value, onChange }: ChoiceProps) {
-  const { data } = useResource<Page<"hosts", Host>>("hosts?state=up&limit=5000");
+function HostField({ service, value, onChange }: ChoiceProps & { service: string }) {
+  const { data } = useResource<Page<"hosts", Host>>(url("hosts", { state: "up", allowed_for: service, limit: 5000 }));
   return (
     <label class="field">
       Destination
@@ -99,6 +100,6 @@ export function OptionField({ field, options, onChange }: FieldProps) {
     case "count":
       return <CountField value={String(value ?? "")} onChange={set} />;
     case "host":
-      return <HostField value={String(value ?? "")} onChange={set} />;
+      return <HostField service={field.service} value={String(value ?? "")} onChange={set} />;
   }
 }

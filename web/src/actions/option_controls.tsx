@@ -1,17 +1,16 @@
 // The options of an action, as the master lists them.
 import { useRef } from "preact/hooks";
 
-import { useResource } from "../api/resource";
-import type { Actions, Control } from "../api/types";
+import { login } from "../api/client";
+import type { Control } from "../api/types";
 import { Checkbox } from "../components/controls";
+import { useStore } from "../lib/store";
 import type { Action, Options } from "./action";
+import { listedAction } from "./button";
 
 /** An action that has its own warning of a loss cannot do without the option that causes it. */
 export function useControls({ path, loss }: Action): Control[] {
-  const { data } = useResource<Actions>("actions");
-  const parts = path.split("/");
-  const listed = data?.actions.find(({ group, action }) => group === parts[0] && action === parts.at(-1));
-  return listed?.controls.filter((control) => !(loss && control.loss)) ?? [];
+  return listedAction(useStore(login), path)?.controls.filter((control) => !(loss && control.loss)) ?? [];
 }
 
 interface Props {

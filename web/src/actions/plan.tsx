@@ -3,7 +3,7 @@ import type { Control, Operation, OperationResult } from "../api/types";
 import { Callout } from "../components/layout";
 import { failuresOf } from "../lib/exits";
 import { label, plural, progressText } from "../lib/format";
-import type { Action } from "./action";
+import { type Action, ALREADY_ENDED } from "./action";
 
 const MAX_STEPS = 200;
 const ON_CHANGE: Partial<Record<string, string>> = { reload: "is reloaded", restart: "is restarted" };
@@ -14,9 +14,10 @@ function stepsOf(verb: string, result: OperationResult): string[] {
     const version = result.versions?.[instance.slice(0, instance.indexOf("/"))];
     return version ? `, at version ${version}` : "";
   };
+  const selected = result.selected?.filter(({ host }) => !result.skipped_hosts?.includes(host)) ?? [];
   return [
     ...(result.changes ?? []),
-    ...(result.selected ?? []).map(({ instance, host }) => `${verb} ${instance} on ${host}${atVersion(instance)}`),
+    ...selected.map(({ instance, host }) => `${verb} ${instance} on ${host}${atVersion(instance)}`),
     ...(result.added ?? []).map(({ instance, host }) => `Add ${instance} on ${host}`),
     ...(result.removed ?? []).map(({ instance, host }) => `Remove ${instance} on ${host}`),
     ...(result.started ?? []).map((instance) => `Start ${instance}`),
@@ -42,6 +43,7 @@ function notesOf(result: OperationResult): string[] {
 }
 
 export function Plan({ action, dryRun, controls }: { action: Action; dryRun: Operation; controls: Control[] }) {
+  if (dryRun.summary === ALREADY_ENDED) return <Callout tone="info"><strong>{ALREADY_ENDED}.</strong></Callout>;
   const result = dryRun.result ?? {};
   const steps = stepsOf(label(dryRun.action), result);
   const warnings = dryRun.progress?.filter(({ kind }) => kind === "warning") ?? [];
@@ -86,6 +88,9 @@ export function Plan({ action, dryRun, controls }: { action: Action; dryRun: Ope
       )}
       {steps.length > MAX_STEPS && <p class="muted">And {plural(steps.length - MAX_STEPS, "more step")}.</p>}
       {succeeded && steps.length === 0 && !action.effect && <p>No instance would change.</p>}
+      {succeeded && Boolean(action.options.lock_wait) && (
+        <p class="muted">After a wait, it acts on the instances that the other operation leaves.</p>
+      )}
       {notes.map((note) => <p key={note} class="muted">{note}</p>)}
     </>
   );

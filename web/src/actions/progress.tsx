@@ -1,17 +1,17 @@
 // The second step of an action: the running operation and its outcome.
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
 
-import { messageOf, pathOf, post, url } from "../api/client";
-import { useResource } from "../api/resource";
-import type { Operation, Page, Progress } from "../api/types";
+import { login, messageOf, pathOf, post } from "../api/client";
+import { type Resource, useResource } from "../api/resource";
+import type { Operation, Progress } from "../api/types";
 import { Failures } from "../components/failures";
 import { Callout, Loaded } from "../components/layout";
 import { now } from "../lib/clock";
 import { failuresOf } from "../lib/exits";
-import { duration, label, progressText, timeOfDay } from "../lib/format";
+import { duration, progressText, timeOfDay } from "../lib/format";
 import { useStore } from "../lib/store";
-import { type Action, dialog } from "./action";
-import { useMayOperate } from "./button";
+import { type Action, ALREADY_ENDED, dialog } from "./action";
+import { dismiss } from "./confirmed";
 
 const REFRESH_MS = 5000; // the stream announces only the operations of this master
 const OVERDUE_MS = 15_000; // a master renews the record of its operation every 5 s
@@ -28,6 +28,7 @@ function Outcome({ operation }: { operation: Operation }) {
     return <Callout tone="busy"><strong>Running.</strong> It continues if you close this dialog.{interrupted}</Callout>;
   }
   if (state === "succeeded") return <Callout tone="good"><strong>Done.</strong></Callout>;
+  if (summary === ALREADY_ENDED) return <Callout tone="info"><strong>{summary}.</strong></Callout>;
   if (operation.went_through) return <Callout tone="warn"><strong>{summary} (exit {exit}).</strong></Callout>;
   return <Callout tone="bad"><strong>{summary} (exit {exit}).</strong>{interrupted}<p>{error}</p></Callout>;
 }
@@ -74,21 +75,37 @@ function ProgressLines({ lines }: { lines: Progress[] }) {
   );
 }
 
-/** `origin` is the action that this user has confirmed, with its options. */
-export function OperationProgress({ id, origin, onClose }: { id: string; origin?: Action; onClose: () => void }) {
+/** The operation of any master. It is lost if that master has stopped before its end. */
+export function useOperation(id: string): Resource<Operation> & { hasEnded: boolean; isLost: boolean } {
   const operation = useResource<Operation>(pathOf("operations", id), {
     on: (notice) => notice.type === "operation" && notice.data.id === id,
     everyMs: REFRESH_MS,
   });
-  const { data: latest, code = "" } = operation;
-  const hasEnded = latest !== undefined && latest.state !== "running";
-  const isLost = !hasEnded && LOST_CODES.includes(code);
+  const hasEnded = operation.data !== undefined && operation.data.state !== "running";
+  return { ...operation, hasEnded, isLost: !hasEnded && LOST_CODES.includes(operation.code ?? "") };
+}
+
+function useMayInterrupt(operation?: Operation): boolean {
+  const current = useStore(login);
+  if (current.state !== "in") return false;
+  const { role, name } = current.session;
+  return role === "operate" || (role === "oncall" && operation?.by === name);
+}
+
+/** `origin` is the action that this user has confirmed, with its options. */
+export function OperationProgress({ id, origin, onClose }: { id: string; origin?: Action; onClose: () => void }) {
+  const operation = useOperation(id);
+  const { data: latest, hasEnded, isLost } = operation;
+  // The user has seen the outcome here, and needs no card for it.
+  useLayoutEffect(() => {
+    if (hasEnded || isLost) dismiss(id);
+  }, [hasEnded, isLost]);
   useLayoutEffect(() => {
     const notice = "Nothing was changed, because somebody has made a change since your dry run. This is a new one.";
     if (origin && latest?.stale) dialog.set({ action: origin, notice });
   }, [latest?.stale]);
   const [interruptError, setInterruptError] = useState("");
-  const mayOperate = useMayOperate();
+  const mayInterrupt = useMayInterrupt(latest);
   const closeButton = useRef<HTMLButtonElement>(null);
   useLayoutEffect(() => closeButton.current?.focus(), []);
   return (
@@ -107,7 +124,7 @@ export function OperationProgress({ id, origin, onClose }: { id: string; origin?
         {interruptError && <Callout tone="bad">{interruptError}</Callout>}
       </div>
       <div class="dialog-footer">
-        {mayOperate && latest && !hasEnded && !isLost && (
+        {mayInterrupt && latest && !hasEnded && !isLost && (
           <InterruptButton operation={latest} onError={setInterruptError} />
         )}
         {origin && Boolean(latest?.waivers?.length) && (
@@ -115,28 +132,6 @@ export function OperationProgress({ id, origin, onClose }: { id: string; origin?
         )}
         <button ref={closeButton} class="primary" onClick={onClose}>Close</button>
       </div>
-    </>
-  );
-}
-
-/** Leads back to the progress of operations whose dialog is closed, or that another user started. */
-export function RunningOperations() {
-  const { data } = useResource<Page<"operations", Operation>>(url("operations", { limit: 50 }), {
-    on: (notice) => notice.type === "operation" && !notice.data.dry_run,
-    spacingMs: 500,
-  });
-  const running = data?.operations.filter(({ state, dry_run }) => state === "running" && !dry_run) ?? [];
-  return (
-    <>
-      {running.map(({ id, action, service, host, by }) => {
-        const title = `${label(action)} ${service || host}`;
-        return (
-          <Callout key={id} tone="busy">
-            <span><strong>{title}</strong> is running, started by {by}.</span>
-            <button class="small" onClick={() => dialog.set({ operation: id, title })}>Show progress</button>
-          </Callout>
-        );
-      })}
     </>
   );
 }

@@ -1,17 +1,26 @@
 // Requests to the master, and the token that they carry.
 import { Store } from "../lib/store";
-import type { Session } from "./types";
+import type { Actions, Session } from "./types";
 
 const TOKEN_KEY = "clusterctl.token";
 const UNAUTHORIZED = 401;
+const FIRST_SERVER_ERROR = 500;
+const RETRY_MS = 2000;
 
 export type Login =
   | { state: "checking" }
   | { state: "out"; reason: string }
-  | { state: "in"; session: Session };
+  | { state: "in"; session: Session; actions: Actions["actions"] };
 
 export const login = new Store<Login>({ state: "checking" });
 let token = "";
+/** The tabs of one browser pass a pasted token on, so that it need not be stored for longer than they live. */
+const tabs = new BroadcastChannel(TOKEN_KEY);
+interface TabMessage {
+  kind: "ask" | "offer" | "end";
+  token?: string;
+}
+const tellTabs = (message: TabMessage) => tabs.postMessage(message);
 
 export class ApiError extends Error {
   /** `code` is the kind of the error, such as "not-found". */
@@ -88,44 +97,66 @@ export async function post<T>(path: string, body: object, signal?: AbortSignal):
   return (await (await request(path, { method: "POST", body: JSON.stringify(body), signal })).json()) as T;
 }
 
-async function openSession(bearer: string, method: string, storage?: Storage): Promise<void> {
+/** Returns false if the master could not answer. Without `storage`, the token is one that this browser has kept. */
+async function openSession(bearer: string, method: string, storage?: Storage): Promise<boolean> {
   try {
     const session = (await (await send("session", bearer, { method })).json()) as Session & { token?: string };
-    if (session.role === "deploy") {
-      const reason = `The token ${session.name} has the role deploy, which is limited to its services. ` +
-        "The dashboard needs the role read or operate.";
+    if (session.services.length > 0) {
+      const reason = `The token ${session.name} has the role ${session.role}, and is limited to its services. ` +
+        "The dashboard needs a token for all services.";
       login.set({ state: "out", reason });
-      return;
+      return true;
     }
-    token = session.token ?? bearer;
+    const accepted = session.token ?? bearer;
     if (storage) sessionStorage.removeItem(TOKEN_KEY);
-    storage?.setItem(TOKEN_KEY, token);
-    login.set({ state: "in", session });
+    storage?.setItem(TOKEN_KEY, accepted);
+    const { actions } = (await (await send("actions", accepted, {})).json()) as Actions;
+    token = accepted;
+    login.set({ state: "in", session, actions });
+    return true;
   } catch (error) {
     if (isUnauthorized(error) && !storage) forgetToken(whyEnded(bearer));
     else login.set({ state: "out", reason: messageOf(error) });
+    return error instanceof ApiError && error.status < FIRST_SERVER_ERROR;
   }
 }
 
 /** The resulting token expires, so all tabs may share it. */
-export function logInWithCode(code: string): Promise<void> {
-  return openSession(code, "POST", localStorage);
+export async function logInWithCode(code: string): Promise<void> {
+  await openSession(code, "POST", localStorage);
 }
 
-/** Such a token does not expire, so it is kept only as long as the tab. */
-export function logInWithToken(pasted: string): Promise<void> {
-  return openSession(pasted, "GET", sessionStorage);
+/** Such a token does not expire, so it is kept only as long as a tab has it. */
+export async function logInWithToken(pasted: string): Promise<void> {
+  await openSession(pasted, "GET", sessionStorage);
 }
 
+const storedToken = () => sessionStorage.getItem(TOKEN_KEY) ?? localStorage.getItem(TOKEN_KEY);
+
+/** Keeps trying while the master is starting or away. */
 export async function resumeSession(): Promise<void> {
-  const stored = sessionStorage.getItem(TOKEN_KEY) ?? localStorage.getItem(TOKEN_KEY);
-  if (stored) await openSession(stored, "GET");
-  else login.set({ state: "out", reason: "" });
+  const stored = storedToken();
+  if (!stored) {
+    login.set({ state: "out", reason: "" });
+    tellTabs({ kind: "ask" });
+  } else if (!(await openSession(stored, "GET"))) {
+    setTimeout(() => {
+      if (login.value.state !== "in" && storedToken()) void resumeSession();
+    }, RETRY_MS);
+  }
 }
 
 export async function logOut(): Promise<void> {
   const bearer = token;
   forgetToken("");
+  tellTabs({ kind: "end", token: bearer });
   // If the master is unreachable, the token stays valid there until it expires.
   await send("session", bearer, { method: "DELETE" }).catch(() => undefined);
 }
+
+tabs.onmessage = ({ data }: MessageEvent<TabMessage>) => {
+  const pasted = sessionStorage.getItem(TOKEN_KEY);
+  if (data.kind === "ask" && pasted && pasted === token) tellTabs({ kind: "offer", token });
+  if (data.kind === "offer" && data.token && !storedToken()) void logInWithToken(data.token);
+  if (data.kind === "end" && data.token === token) forgetToken("");
+};

@@ -35,6 +35,10 @@ export function operationEnded(notice: Notice): boolean {
   return notice.type === "operation" && !notice.data.dry_run && notice.data.state !== "running";
 }
 
+export function hostReturned(notice: Notice): boolean {
+  return notice.type === "event" && ["host-up", "shim-start"].includes(notice.data.kind);
+}
+
 export function serviceChanged(service: string): (notice: Notice) => boolean {
   return (notice) => notice.type === "change" && (notice.data.services.includes(service) || notice.data.master);
 }

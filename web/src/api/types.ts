@@ -10,7 +10,9 @@ export type Page<Key extends string, Item> = { total: number; offset: number } &
 
 export interface Session {
   name: string;
-  role: "read" | "operate" | "deploy";
+  role: "read" | "oncall" | "operate" | "deploy";
+  /** Empty unless the token is limited to them. */
+  services: string[];
   cluster: string;
 }
 
@@ -123,7 +125,14 @@ export interface JournalEvent {
   index?: number;
   version?: string;
   alert?: string | null;
+  reason?: string;
   exit?: Exit | null;
+}
+
+export interface Crashes {
+  /** Newest first. */
+  crashes: { host: string; exit: Exit }[];
+  unread_hosts: string[];
 }
 
 export interface Proof {
@@ -395,7 +404,7 @@ export interface Control {
 }
 
 export interface Actions {
-  actions: { group: string; action: string; controls: Control[] }[];
+  actions: { group: string; action: string; allowed: boolean; controls: Control[] }[];
 }
 
 export interface Change {

@@ -5,7 +5,7 @@ import uPlot from "uplot";
 import type { SeriesName, Usage } from "../api/types";
 import { now } from "../lib/clock";
 import { day, tickText, timeOfDay } from "../lib/format";
-import { type ChartMark, withGaps } from "../lib/samples";
+import { type ChartMark, lonelyIndexes, withGaps } from "../lib/samples";
 import { useStore } from "../lib/store";
 import { theme } from "../lib/theme";
 import type { ChartRange } from "./chart_range";
@@ -64,6 +64,11 @@ function hoverOf(plot: uPlot, marks: ChartMark[]): Hover {
   return { index, mark: near.sort((a, b) => distance(a) - distance(b))[0]?.text };
 }
 
+/** A sample without neighbors has no line, so it gets a dot. */
+function lonelyPoints(plot: uPlot, series: number): number[] {
+  return lonelyIndexes([...plot.data[series] ?? []]);
+}
+
 function plotOptions(
   spec: ChartSpec, box: HTMLElement, range: { current: ChartRange }, onHover: (hover: Hover) => void,
 ): uPlot.Options {
@@ -73,7 +78,9 @@ function plotOptions(
     stroke: colorOf(box, `--series-${index}`),
     fill: index === 0 ? colorOf(box, "--series-fill") : undefined,
     width: 1.5,
-    points: { show: spec.sparse ?? false, size: 3, fill: colorOf(box, `--series-${index}`) },
+    points: {
+      show: true, filter: spec.sparse ? undefined : lonelyPoints, size: 3, fill: colorOf(box, `--series-${index}`),
+    },
   }));
   return {
     width: box.clientWidth,

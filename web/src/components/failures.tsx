@@ -11,8 +11,16 @@ import { Callout, Loaded } from "./layout";
 const FAILURES_SHOWN = 3;
 const CLOCK_SLACK_MS = 2000; // the history has the operator's times, and a journal those of its host
 
-export function ExitOutput({ instance, exit, name }: { instance: string; exit: Exit; name: string }) {
-  const fetchCore = fetchCoreCommand(instance, exit);
+interface ExitProps {
+  instance: string;
+  exit: Exit;
+  name: string;
+  /** Set if the instance has left that host since. */
+  formerHost?: string;
+}
+
+export function ExitOutput({ instance, exit, name, formerHost }: ExitProps) {
+  const fetchCore = fetchCoreCommand(instance, exit, formerHost);
   return (
     <>
       {/* The reversed column starts scrolled to the last line. */}

@@ -2,7 +2,7 @@
 import { useEffect, useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
 
 import { get, messageOf, url } from "../api/client";
-import { anyChange, serviceChanged } from "../api/live";
+import { anyChange, hostReturned, notices, serviceChanged } from "../api/live";
 import { useResource } from "../api/resource";
 import { followStream } from "../api/stream";
 import type { JournalEvent, LogLine, Progress } from "../api/types";
@@ -79,6 +79,11 @@ async function readLog(query: LogQuery, most: number, buffer: LogBuffer, signal:
  */
 function useLog(query: LogQuery, most: number, live: boolean, placement: string): Log {
   const [log, setLog] = useState<Log>({});
+  // A search that has missed a host is repeated when one returns.
+  const [attempt, setAttempt] = useState(0);
+  useEffect(() => notices.subscribe((notice) => {
+    if (log.gaps && hostReturned(notice)) setAttempt((previous) => previous + 1);
+  }), [log.gaps]);
   useEffect(() => {
     setLog({});
     const abort = new AbortController();
@@ -97,7 +102,7 @@ function useLog(query: LogQuery, most: number, live: boolean, placement: string)
       });
     }
     return () => abort.abort();
-  }, [url("logs", query), most, live, placement]);
+  }, [url("logs", query), most, live, placement, attempt]);
   return log;
 }
 

@@ -2,7 +2,7 @@
 import { useContext, useState } from "preact/hooks";
 
 import { actionOfStep, silence, titleOf, unsilence } from "../actions/action";
-import { ActionButton, useMayOperate } from "../actions/button";
+import { ActionButton } from "../actions/button";
 import { Silences } from "../api/alerts";
 import { url } from "../api/client";
 import { anyChange } from "../api/live";
@@ -43,12 +43,11 @@ function SilenceButton({ problem }: { problem: Problem }) {
 // In the order of `status`, so that the safest comes first.
 function NextSteps({ problem, linksOutput }: { problem: Problem; linksOutput: boolean }) {
   const { service, index, next } = problem;
-  const mayOperate = useMayOperate();
   return (
     <div class="next">
       {linksOutput && index !== null && <LastOutputLink service={service} index={index} />}
       {next.map((step) => {
-        if (!step.path || !mayOperate) return <StepCommand key={step.label + step.command} step={step} />;
+        if (!step.path || step.needs) return <StepCommand key={step.label + step.command} step={step} />;
         const action = actionOfStep(step, step.path);
         const name = action.title?.startsWith(action.verb) === false
           ? `${action.verb}: ${action.title}`

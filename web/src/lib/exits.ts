@@ -11,15 +11,16 @@ export function exitText({ exit_status, signal, core, stopped_for, uptime = 0 }:
 }
 
 /** Empty without a core. If the host keeps its cores elsewhere, the command says how to get this one. */
-export function fetchCoreCommand(instance: string, { core, core_file: path }: Exit): string {
+export function fetchCoreCommand(instance: string, { core, core_file: path }: Exit, host = ""): string {
   if (!core) return "";
   const name = path?.split("/").at(-1) ?? "";
   // The name comes from a host and ends up in a shell. Without it, the command fetches the newest core.
-  return `clusterctl cores ${instance} --fetch .${/^\w[\w.+-]*$/.test(name) ? ` --core ${name}` : ""}`;
+  const option = (key: string, value: string) => (/^\w[\w.+-]*$/.test(value) ? ` --${key} ${value}` : "");
+  return `clusterctl cores ${instance} --fetch .${option("core", name)}${option("host", host)}`;
 }
 
-function isFailure({ kind, alert, exit }: JournalEvent): boolean {
-  return kind === "failed" || Boolean(alert ?? exit?.stopped_for);
+function isFailure({ kind, alert, reason, exit }: JournalEvent): boolean {
+  return kind === "failed" || reason === "crash" || Boolean(alert ?? exit?.stopped_for);
 }
 
 /**
@@ -34,11 +35,6 @@ export function failuresAmong(events: JournalEvent[], version: string): Failure[
     newest.set(`${index} ${host}`, { instance: `${service}/${index}`, host, problem: "", exit });
   }
   return [...newest.values()];
-}
-
-/** The newest exit of an instance that nobody asked for. */
-export function lastCrashAmong(events: JournalEvent[]): Exit | undefined {
-  return events.findLast((event) => event.exit && isFailure(event))?.exit ?? undefined;
 }
 
 /** A drain lists a failure both for itself and for the service. */

@@ -36,6 +36,12 @@ export function withGaps({ time, series }: Usage): Usage {
   };
 }
 
+/** The places of the values that have a gap or an end on both sides. */
+export function lonelyIndexes(values: (number | null | undefined)[]): number[] {
+  const has = (index: number) => typeof values[index] === "number";
+  return [...values.keys()].filter((index) => has(index) && !has(index - 1) && !has(index + 1));
+}
+
 /** The mean requests per second of the five minutes before `nowS`, and the share that failed. */
 export function recentTraffic({ time, series }: Usage, nowS: number): { rate: number; errorShare: number } | null {
   const recent = time.flatMap((at, index) => (at > nowS - RECENT_S ? [index] : []));

@@ -64,7 +64,8 @@ export function DependenciesPage() {
   const [q, setQ] = useParameter("q");
   const graph = useResource<{ services: DependencyNode[] }>("dependencies", { on: anyChange, spacingMs: 1000 });
   const all = graph.data?.services ?? [];
-  const shown = relatives(all, all.map(({ service }) => service).filter((name) => name.includes(q.toLowerCase())));
+  const wanted = q.trim().toLowerCase();
+  const shown = relatives(all, all.map(({ service }) => service).filter((name) => name.includes(wanted)));
   const isLinked = (node: DependencyNode) => node.depends_on.length + node.dependants.length > 0;
   const linked = shown.filter(isLinked);
   const alone = shown.filter((node) => !isLinked(node));

@@ -3,7 +3,7 @@ import { ActionButton } from "../actions/button";
 import { pathOf, url } from "../api/client";
 import { serviceChanged } from "../api/live";
 import { useResource } from "../api/resource";
-import type { Exit, Instance, JournalEvent, Page, Service } from "../api/types";
+import type { Crashes, Exit, Instance, Page, Service } from "../api/types";
 import { ExitOutput } from "../components/failures";
 import { LastBackup, noteOf, portsText } from "../components/instances";
 import { Callout, Card, Empty, Fact, Facts, Loaded, PageHeader } from "../components/layout";
@@ -12,7 +12,7 @@ import { ProblemsOf } from "../components/problems";
 import { Status, statusOf, toneOf } from "../components/status";
 import { UsageCharts } from "../components/usage";
 import { Age, HostLink } from "../components/values";
-import { exitText, lastCrashAmong } from "../lib/exits";
+import { exitText } from "../lib/exits";
 import { dayAndTime } from "../lib/format";
 import { href } from "../lib/route";
 
@@ -22,17 +22,21 @@ function mainGeneration(instances: Instance[]): Instance | undefined {
   return known.find(({ current }) => current) ?? known.at(-1) ?? instances.at(-1);
 }
 
-/** A restart replaces the instance's last exit, so the crash before it comes from the journal. */
+/** A restart or a move replaces the instance's last exit, so the crash before it comes from its hosts' journals. */
 function LastCrash({ of, shown }: { of: Instance; shown?: Exit | null }) {
   const { instance, service, index, host, condition } = of;
-  const { data } = useResource<{ events: JournalEvent[] }>(
-    url("events", { service, index, host, since: "24h", limit: 100 }),
-    { on: serviceChanged(service), spacingMs: 5000 });
-  const crash = lastCrashAmong(data?.events ?? []);
-  if (!crash || shown?.at === crash.at || condition === "backoff") return null;
+  const { data } = useResource<Crashes>(
+    url("crashes", { service, index, limit: 1 }), { on: serviceChanged(service), spacingMs: 5000 });
+  const crash = data?.crashes[0];
+  if (!crash || shown?.at === crash.exit.at || (condition === "backoff" && crash.host === host)) return null;
+  const formerHost = crash.host === host ? undefined : crash.host;
+  const place = formerHost && <> on <HostLink host={formerHost} /></>;
   return (
-    <Card title="Last crash" note={<>{exitText(crash)}, <Age of={crash.at} suffix=" ago" /></>}>
-      <ExitOutput instance={instance} exit={crash} name="Lines before the crash" />
+    <Card title="Last crash" note={<>{exitText(crash.exit)}{place}, <Age of={crash.exit.at} suffix=" ago" /></>}>
+      {data.unread_hosts.length > 0 && (
+        <Callout tone="warn">A later crash may be on {data.unread_hosts.join(", ")}, which cannot be read now.</Callout>
+      )}
+      <ExitOutput instance={instance} exit={crash.exit} name="Lines before the crash" formerHost={formerHost} />
     </Card>
   );
 }
@@ -88,7 +92,7 @@ function InstanceDetails({ instance }: { instance: Instance }) {
         {instance.backup && <Fact name="Last backup"><LastBackup backup={instance.backup} /></Fact>}
         {instance.status_text && <Fact name="Status text">{instance.status_text}</Fact>}
       </Facts>
-      {reported && <LastOutput instance={instance} />}
+      {reported ? <LastOutput instance={instance} /> : <LastCrash of={instance} />}
       {reported && <UsageCharts key={`usage ${host}`} service={service} index={index} host={host} />}
       {condition !== "missing" && <Logs service={service} index={index} placement={host} />}
     </>

@@ -21,6 +21,8 @@ import { integer, label, plural } from "../lib/format";
 import { href } from "../lib/route";
 
 const VERSIONS_SHOWN = 8;
+/** The detail of a deploy starts so if no instance has failed. */
+const WAITING_CANARY = "stopped after the canary";
 
 /** For answers that come from the registry or the hosts, which are too expensive to read after every change. */
 function slowRefresh(service: string): Refresh {
@@ -65,6 +67,7 @@ function changeTitle({ action, service, to }: HistoryEntry): string {
 function FailedDeploy({ history }: { history?: History }) {
   const last = history?.entries.at(-1);
   if (last?.action !== "deploy" || last.outcome === "done" || last.outcome === "interrupted") return null;
+  if (last.detail.startsWith(WAITING_CANARY)) return null;
   return (
     <Card title={`The last deploy ${last.outcome === "partial" ? "is incomplete" : "failed"}`} tone="warn"
       note={<>{last.to} {last.outcome === "rolled-back" && "was rolled back "}<Age of={last.ended} suffix=" ago" /></>}>
