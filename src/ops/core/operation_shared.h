@@ -100,6 +100,8 @@ struct OperationShared {
   bool allows_overcommit = false;    // it may exceed a host's memory with a `limits.reserve`
   bool vacates_hosts = false;        // it moves or drains, and so waits longer for the run of a job
   std::optional<Millis> run_wait{};  // the operator's limit for that wait
+  // In a master: the token that has interrupted the command, or "".
+  std::function<std::string()> interrupted_by{};
 
   // What any copy learns, all of them know.
   std::shared_ptr<ReportedOnce> reported = std::make_shared<ReportedOnce>();
