@@ -13,7 +13,7 @@ import sys
 
 LIBC_FAMILY = re.compile(r"(libc\.so\.6|libm\.so\.6|libpthread\.so\.0|libdl\.so\.2|librt\.so\.1"
                          r"|libresolv\.so\.2|ld-linux[-.a-z0-9_]*\.so\.[0-9]+)")
-MAX_SHIM = 21 << 18  # 5.25 MiB. A build on Debian 13 is 0.14 MiB larger than one on Debian 12.
+MAX_SHIM = 23 << 18  # 5.75 MiB. A build on Debian 13 is 0.14 MiB larger than one on Debian 12.
 SSH_MARKS = [b"libssh", b"SSH-2.0", b"ssh-ed25519", b"ssh_channel"]
 
 PT_LOAD, PT_DYNAMIC, PT_INTERP, PT_GNU_STACK = 1, 2, 3, 0x6474E551

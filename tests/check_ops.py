@@ -19,7 +19,7 @@ PURE = """ops/plan/* ops/serving/* ops/advice/* ops/core/snapshot* ops/core/lost
           ops/state/release_order ops/checkout/settings_marks ops/data/storage_warnings ops/doctor/trouble
           ops/doctor/core_dump_command ops/doctor/remedies_host ops/ingress/answer_verdict ops/placement/host_load
           ops/placement/scaling ops/ports/exposure ops/ports/firewall_advice ops/ports/port_hint
-          ops/runs/work_in_progress ops/serving_checks/lapse_verdict"""
+          ops/runs/work_in_progress ops/serving_checks/lapse_verdict ops/artifacts/chain_order"""
 REMEDIES = "ops/advice/remedies* ops/doctor/remedies_host"
 
 # What the key matches may appear only in the modules of its value.

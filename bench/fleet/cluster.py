@@ -54,8 +54,8 @@ class Cluster:
         return subprocess.run([TESTBED, *words], env=self.environment, check=True, text=True,
                               stdout=subprocess.PIPE).stdout
 
-    def start(self) -> None:
-        self.testbed("up", str(len(self.hosts)))
+    def start(self, containers: bool = False) -> None:
+        self.testbed("up", str(len(self.hosts)), *(["--containers"] if containers else []))
         route = subprocess.check_output(["ip", "-j", "route", "get", self.testbed("addr", "1").strip()])
         self.link = json.loads(route)[0]["dev"]
         if self.link == "lo":
@@ -64,7 +64,7 @@ class Cluster:
         # All hosts share this machine's CPUs, so a login can take longer than the default of 5 s.
         inventory = self.testbed("inventory").replace("ssh: {", "ssh: {connect_timeout: 60s, ")
         (self.directory / "inventory/cluster.yaml").write_text(inventory)
-        self.measure(self.clusterctl("bootstrap"))
+        self.bootstrap = self.measure(self.clusterctl("bootstrap"))
 
     def clusterctl(self, *words: str | Path) -> Command:
         return [self.program, "-i", self.directory / "inventory", "--yes", *words]
@@ -136,11 +136,11 @@ class Cluster:
 
 
 @contextlib.contextmanager
-def cluster(options: figures.Options, count: int) -> Iterator[Cluster]:
+def cluster(options: figures.Options, count: int, containers: bool = False) -> Iterator[Cluster]:
     directory = Path(tempfile.mkdtemp(prefix="clusterctl-bench-"))
     hosts = Cluster(options.build, directory, count)
     try:
-        hosts.start()
+        hosts.start(containers)
         yield hosts
     finally:
         hosts.testbed("down")

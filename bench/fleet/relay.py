@@ -33,6 +33,8 @@ def push(hosts: Cluster, version: str, payload: Path, name: str) -> Figure:
 def run(options: Options) -> list[Figure]:
     megabytes = 4 if options.quick else 40
     with cluster(options, 4 if options.quick else 6) as hosts:
+        with (hosts.directory / "inventory/cluster.yaml").open("a") as settings:
+            settings.write("transfers: direct\n")
         hosts.output("serve", "--install")
         payload = random_file(hosts.directory, megabytes)
         rows = [push(hosts, "1", payload, f"a first version of {megabytes} MB")]

@@ -133,6 +133,21 @@ def first_apply_cpu(options: Options, count: int) -> float:
         return hosts.measure(hosts.clusterctl("apply", *(f"--set={service}=1" for service in names))).cpu * 1000 / count
 
 
+def default_apply(options: Options) -> list[Figure]:
+    """Nine services on three hosts. They start at once, so the time is that of the default observation and drain."""
+    with cluster(options, 3) as hosts:
+        fleet = Services(hosts, 9)
+        fleet.set_level(1)
+        for service in fleet.names:
+            fleet.set_count(service, 3)
+            fleet.add_release(service, SERVER.replace(f"sleep {START_SECONDS};", ""))
+        hosts.output("apply", *(f"--set={service}=1" for service in fleet.names))
+        fleet.set_level(2)
+        one = fleet.seconds("apply", "s1")
+        fleet.set_level(3)
+        return [against("apply of nine services", fleet.seconds("apply"), one, 3, "one service")]
+
+
 def run(options: Options) -> list[Figure]:
     with cluster(options, 4 if options.quick else 10) as hosts:
         rows = changes(hosts, 4 if options.quick else 30)

@@ -8,6 +8,7 @@ import figures
 
 from . import peers
 from .cluster import MB, Cluster, median
+from .services import against
 
 PACKAGE, PROGRAM = "mariadb-server-core", "usr/sbin/mariadbd"
 
@@ -59,6 +60,38 @@ def patch(hosts: Cluster, _quick: bool) -> list[figures.Figure]:
                        notes=[f"client: {first.cpu:.2f} s of CPU, {first.memory / MB:.0f} MB of memory"]),
         figures.Figure("next build at 20 Mbit/s, cached patch", "s", cached.wall, None, times, "rsync -z",
                        rsync.wall if rsync else None)]
+
+
+def packs(hosts: Cluster, _quick: bool) -> list[figures.Figure]:
+    """The cost of a patch on a fast link, of a chain to its hosts, and of the shim's upload."""
+    shim = hosts.program.with_name("clusterctl-shim").stat().st_size
+    rows = [against("bootstrap, bytes for each host", hosts.bootstrap.bytes / len(hosts.hosts) / MB, shim / MB, 0.5,
+                    "the shim", "MB"), chain_memory(hosts)]
+    if len(builds := two_builds(hosts.directory)) != 2:
+        print(f"skipped: apt does not offer two versions of {PACKAGE}; set BENCH_BUILDS=OLD,NEW")
+        return rows
+    costs = {}
+    for service, limit in ("fast", ()), ("slow", ("--bwlimit", "10M")):
+        for index, build in enumerate(builds):
+            hosts.add_release(service, str(index), build)
+            costs[service] = hosts.measure(hosts.clusterctl(*limit, "release", "push", service, str(index)))
+    patch_row = against("the client's CPU for a patch on a fast link", costs["fast"].cpu, costs["slow"].cpu, 0.25,
+                        "a slow link")
+    patch_row.notes = [f"{costs['fast'].bytes / MB:.1f} MB against {costs['slow'].bytes / MB:.1f} MB"]
+    return [*rows, patch_row]
+
+
+def chain_memory(hosts: Cluster) -> figures.Figure:
+    hosts.add_release("wide", "1", random_file(hosts.directory, 100))
+    peak = 0
+    with subprocess.Popen(hosts.clusterctl("-q", "--bwlimit", "20M", "release", "push", "wide", "1"),
+                          env=hosts.environment, stdout=subprocess.DEVNULL) as push:
+        while push.poll() is None:
+            sizes = hosts.testbed("exec", "2", "ps -e -o rss=,args= | awk '$3 == \"chain\" {print $1}'")
+            peak = max([peak, *map(int, sizes.split())])
+    if push.returncode != 0 or peak == 0:
+        raise RuntimeError(f"the push exited {push.returncode}, and its chain took {peak} KiB")
+    return figures.Figure("a host's memory for a chain of 100 MB", "MB", peak * 1024 / MB, target="16 MB", limit=16)
 
 
 def bulk(hosts: Cluster, quick: bool) -> list[figures.Figure]:

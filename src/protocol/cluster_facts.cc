@@ -15,15 +15,14 @@ CCTL_DEFINE_REQUEST(PeersRequest, "peers")
 
 bool isNewWork(std::string_view op) {
   constexpr auto kOps = std::to_array<std::string_view>(
-      {"allocate",       "backup",      "cluster-release", "data-accept",
-       "data-commit",    "data-write",  "hooks",           "image-pin",
-       "image-share",    "ingress-put", "job-run",         "links-reserve",
-       "pack-put",       "peers",       "prepare",         "prune",
-       "push",           "push-list",   "reconfigure",     "release-remove",
-       "restart",        "restore",     "restore-load",    "restore-prepare",
-       "restore-revert", "run",         "secrets-put",     "secrets-remove",
-       "signatures-put", "spec-put",    "spec-remove",     "specs-trim",
-       "start",          "views"});
+      {"allocate",    "backup",        "cluster-release", "data-accept",     "data-commit",
+       "data-write",  "hooks",         "image-pin",       "image-share",     "ingress-put",
+       "job-run",     "links-reserve", "pack-put",        "peers",           "prepare",
+       "prune",       "push",          "push-list",       "reconfigure",     "release-remove",
+       "restart",     "restore",       "restore-load",    "restore-prepare", "restore-revert",
+       "run",         "secrets-put",   "secrets-remove",  "signatures-put",  "spec-put",
+       "spec-remove", "specs-trim",    "start",           "views",           "chain-fetch",
+       "chain-serve"});
   return std::ranges::count(kOps, op) > 0;
 }
 

@@ -32,6 +32,7 @@ CCTL_DESCRIBE(LinkTestRequest) {}
 CCTL_DESCRIBE(LinkTestReply) { v("bytes", m.bytes), v("micros", m.micros); }
 CCTL_DESCRIBE(PackPutRequest) {
   v("service", m.service), v("id", m.id), v("size", m.size), v.maybe("keep", m.keep);
+  v.maybe("sha256", m.sha256);
 }
 CCTL_DESCRIBE(PackReadRequest) { v("service", m.service), v("id", m.id); }
 CCTL_DESCRIBE(PackOffset) { v("offset", m.offset); }

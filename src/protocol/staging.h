@@ -90,6 +90,8 @@ struct PackPutRequest {
   std::string id{};  // 64 hex digits; equal ids mean equal bytes
   uint64_t size = 0;
   bool keep = false;  // for a PackReadRequest in the next minutes, also once it is installed
+  // Of the whole pack. The shim checks it if it had a part already, which may be from a chain.
+  std::string sha256{};
 };
 struct PackOffset {
   uint64_t offset = 0;  // bytes that an interrupted upload has delivered

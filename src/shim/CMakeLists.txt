@@ -1,6 +1,6 @@
-clusterctl_layer(shim OPTIMIZE s DEPS base model protocol registry LINK ${ZLIB_ARCHIVE}
+clusterctl_layer(shim OPTIMIZE s DEPS base model protocol registry LINK ${ZLIB_ARCHIVE} ${NETTLE_ARCHIVE}
                  UNITS "control install shim" "image platform prepare releases supervise" "backup data launch os storage"
-                       "container forward links monitor nat records" "decide handover ingress logs persist runs")
+                       "chain container forward links monitor nat records" "decide handover ingress logs persist runs")
 # What these name for themselves alone would meet others' names in a unity build.
 set_source_files_properties(logs/log_archive.cc os/spawn.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 

@@ -13,6 +13,7 @@
 #include "base/file.h"
 #include "base/version.h"
 #include "model/core/host_paths.h"
+#include "shim/chain/chain_process.h"
 #include "shim/container/holder.h"
 #include "shim/container/init_process.h"
 #include "shim/container/network_trial.h"
@@ -289,6 +290,17 @@ Result<int> runForward(Arguments& arguments) {
   });
 }
 
+Result<int> runChain(Arguments& arguments) {
+  CCTL_TRY(Fd control, takeFd(arguments, "--control-fd"));
+  CCTL_TRY(Fd pack, takeFd(arguments, "--pack-fd"));
+  CCTL_TRY(Fd listener, takeFd(arguments, "--listen-fd"));
+  CCTL_CHECK(nothingElse(arguments));
+  if (!control || !pack || !listener)
+    return fail(Code::kUsage, "only the shim itself starts `chain`");
+  CCTL_CHECK(runChainProcess(std::move(control), std::move(pack), std::move(listener)));
+  return 0;
+}
+
 Result<int> runNat(Arguments& arguments) {
   CCTL_CHECK(nothingElse(arguments));
   return setUpNat().transform([](const NatState&) { return 0; });
@@ -318,6 +330,7 @@ int dispatch(int argc, char** argv) {
     return status ? *status : failWith(status.error());
   }
   static const std::map<std::string_view, Command> kCommands = {{"anchor", runAnchorAgain},
+                                                                {"chain", runChain},
                                                                 {"forward", runForward},
                                                                 {"hold", runHold},
                                                                 {"info", runInfo},

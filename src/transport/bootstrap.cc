@@ -9,6 +9,7 @@
 #include "base/build.h"
 #include "base/digest.h"
 #include "base/json.h"
+#include "transport/gzip.h"
 #include "transport/shell_quote.h"
 
 namespace cctl::ssh {
@@ -47,6 +48,7 @@ printf 'uid %s\n' "$(id -u)"
 printf 'home %s\n' "$HOME"
 printf 'connection %s\n' "${SSH_CONNECTION:-}"
 [ -d /run/systemd/system ] && printf 'systemd yes\n'
+command -v gzip > /dev/null 2>&1 && printf 'gzip yes\n'
 dir=$root/shim/bin
 while [ ! -e "$dir" ] && [ "$dir" != "${dir%/*}" ]; do dir=${dir%/*}; done
 [ -O "$root/shim" ] || [ -w "${dir:-/}" ] || printf 'foreign yes\n'
@@ -55,13 +57,13 @@ if [ -x "$shim" ]; then printf 'info %s\n' "$("$shim" info --root "$root" 2>/dev
 printf '%s\n' "$3"
 )sh";
 
-// $1 root, $2 digest, $3 size, $4 begin mark, then the arguments of `install`. The shim's bytes are
-// on standard input, or, with size 0, there already. It says at once that it runs: then sudo
-// worked. Exit statuses 71 to 75 say which step failed; the reason is on stderr.
+// $1 root, $2 digest, $3 size, $4 begin mark, $5 the command that decodes standard input, then the
+// arguments of `install`. With size 0, the shim is there already. It says at once that it runs: then
+// sudo worked. Exit statuses 71 to 75 say which step failed; the reason is on stderr.
 constexpr std::string_view kPlaceScript = R"sh(
 umask 022
-root=$1 digest=$2 size=$3 mark=$4
-shift 4
+root=$1 digest=$2 size=$3 mark=$4 decode=$5
+shift 5
 printf '\n%s-runs\n' "$mark"
 dir=$root/shim/bin
 name=$dir/clusterctl-shim-$digest
@@ -73,7 +75,7 @@ mkdir -p "$dir" || exit 71
 new=$dir/.new-$$-$mark
 trap 'rm -f "$new"' EXIT
 trap 'exit 72' HUP INT TERM PIPE
-(umask 077 && cat > "$new") || exit 72
+(umask 077 && $decode > "$new") || exit 72
 have=$(wc -c < "$new") || exit 72
 if [ "$have" -ne "$size" ]; then echo "$have of $size bytes arrived" >&2; exit 72; fi
 if command -v sha256sum > /dev/null 2>&1; then
@@ -190,6 +192,7 @@ Result<HostProbe> parseProbe(const HostLink& link, const std::string& text) {
     probe.server_port = facts["connection"].substr(facts["connection"].rfind(' ') + 1);
   probe.needs_root = probe.uid != 0 && facts.contains("foreign");
   probe.systemd = facts.contains("systemd");
+  probe.has_gzip = facts.contains("gzip");
   if (!facts["info"].empty()) probe.shim_info = facts["info"];
   probe.asleep = probe.shim_info && !parseInstalled(probe.shim_info).running;
   if (probe.machine.empty() || facts["uid"].empty() || !probe.root.starts_with('/')) {
@@ -337,7 +340,8 @@ std::vector<std::string> installArguments(const HostProbe& probe, const Bootstra
 std::string placeCommand(const HostProbe& probe, const BootstrapRequest& request,
                          const Marks& marks) {
   std::vector<std::string> arguments{probe.root, request.shim_sha256,
-                                     std::to_string(request.shim.size()), marks.begin};
+                                     std::to_string(request.shim.size()), marks.begin,
+                                     probe.has_gzip ? "gzip -dc" : "cat"};
   const auto install = installArguments(probe, request);
   arguments.insert(arguments.end(), install.begin(), install.end());
   if (request.become == Become::kNone) return shScript(kPlaceScript, arguments);
@@ -353,7 +357,10 @@ Result<std::string> place(HostLink& link, const HostProbe& probe, const Bootstra
   ExecRequest exec;
   exec.command = placeCommand(probe, request, marks);
   exec.output_limit = 1u << 20;
-  auto rest = request.shim;
+  std::string_view rest = request.shim;
+  if (probe.has_gzip && !rest.empty()) {
+    CCTL_TRY(rest, gzippedOnce(request.shim_sha256, request.shim));
+  }
   exec.next_input = [rest]() mutable -> Result<std::string_view> {
     return std::exchange(rest, std::string_view());
   };

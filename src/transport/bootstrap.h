@@ -24,6 +24,7 @@ struct HostProbe {
   std::string server_address;  // the host's own address as SSH_CONNECTION shows it; may be empty
   std::string server_port;     // the same
   bool systemd = false;        // it runs there
+  bool has_gzip = false;
   // The JSON line that `clusterctl-shim info` prints; nullopt when there is no shim in ROOT. Bytes
   // from the host: parse with parseJson.
   std::optional<std::string> shim_info;

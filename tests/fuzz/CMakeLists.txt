@@ -28,7 +28,7 @@ endfunction()
 
 clusterctl_fuzzer(shim shim
                   control naming frames messages state journal hooks records names generation release identity
-                  notification views proc file-list http-response grpc-health dns)
+                  notification views proc file-list http-response grpc-health chain dns)
 clusterctl_fuzzer(release release armour blob key signers playbook upload-header)
 clusterctl_fuzzer(import model compose mounted-config dotenv image-table image-config)
 clusterctl_fuzzer(formats "shim;transport;release;http"

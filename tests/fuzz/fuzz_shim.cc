@@ -29,6 +29,7 @@
 #include "protocol/staging.h"
 #include "registry/record_log.h"
 #include "runner.h"
+#include "shim/chain/record_stream.h"
 #include "shim/container/dns_lookup.h"
 #include "shim/container/dns_message.h"
 #include "shim/control/hooks.h"
@@ -882,6 +883,34 @@ Target dns() {
           }};
 }
 
+// Each end gets every input, in two parts.
+Target chain() {
+  using End = RecordStream::End;
+  const auto open = [](End end) {
+    return RecordStream(end, {"key", "digest"},
+                        std::string(kChainNonceSize, static_cast<char>(end)));
+  };
+  const std::string offset = encodeChainOffset(7);
+  const std::string pack = "the bytes of a pack";
+  RecordStream sender = open(End::kSender);
+  RecordStream receiver = open(End::kReceiver);
+  std::string none;
+  require(sender.feed(receiver.output, none) && receiver.feed(sender.output, none), "they greet");
+  receiver.seal(offset);
+  for (const std::string& part : {std::string(), pack.substr(0, 9), pack.substr(9)})
+    sender.seal(part);
+  return {{sender.output, receiver.output}, [=](const std::string& input, Mutator&) {
+            for (const End end : {End::kSender, End::kReceiver}) {
+              RecordStream stream = open(end);
+              std::string content;
+              if (stream.feed(input.substr(0, input.size() / 2), content))
+                (void)stream.feed(input.substr(input.size() / 2), content);
+              require((end == End::kSender ? offset : pack).starts_with(content),
+                      "only what the peer has sealed comes out");
+            }
+          }};
+}
+
 const fuzz::Targets& targets() {
   static const fuzz::Targets all = {{"control", control},
                                     {"naming", naming},
@@ -901,6 +930,7 @@ const fuzz::Targets& targets() {
                                     {"notification", notification},
                                     {"views", views},
                                     {"proc", proc},
+                                    {"chain", chain},
                                     {"dns", dns}};
   return all;
 }

@@ -10,6 +10,7 @@
 #include "cli/master_commands.h"
 #include "cli/terminal/escape.h"
 #include "cli/terminal/output.h"
+#include "ops/artifacts/pack_writer.h"
 #include "serve/alerts/alert_sender.h"
 #include "serve/api/api_server.h"
 #include "serve/core/inventory_watcher.h"
@@ -94,6 +95,7 @@ Result<int> serveUntilDone(
   ::mallopt(M_ARENA_MAX, 2);
   ::mallopt(M_MMAP_THRESHOLD, 1 << 20);
   policy.on_notice = logMasterLine;
+  ops::limitPackThreads(1);  // each takes memory from the services of its host
   const std::unique_ptr<serve::Dialer> dialer = serve::makeSshDialer(std::move(policy));
   const auto master = serve::Master::start(inventory, *dialer, {name, logMasterLine});
   serve::AlertSender alerts(*master);

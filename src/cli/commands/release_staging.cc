@@ -57,6 +57,7 @@ Result<int> runReleasePush(Context& context, const ServiceName& service, const V
                     {"installed", result->installed},
                     {"sent", result->sent},
                     {"resumed", result->resumed},
+                    {"passed", result->passed},
                     {"encoding", encodingName(result->encoding)}});
   }
   text += fmt::format("{} {}: {} on {}, already on {}", service, version,

@@ -26,6 +26,12 @@ std::string TransferMeter::text(SteadyTime now) const {
   const auto elapsed = std::chrono::duration_cast<Millis>(now - *start_).count();
   if (elapsed > 0)
     text += fmt::format(", {}/s", humanSize(sum.sent * 1000 / static_cast<uint64_t>(elapsed)));
+  const auto percent = [](const Bytes& bytes) {
+    return bytes.total == 0 ? 100 : bytes.sent * 100 / bytes.total;
+  };
+  const auto& [slowest, its] =
+      *std::ranges::min_element(hosts_, {}, [&](const auto& one) { return percent(one.second); });
+  if (percent(its) + 10 <= percent(sum)) text += fmt::format(", {} at {}%", slowest, percent(its));
   return text;
 }
 

@@ -15,7 +15,8 @@ class TransferMeter {
   // `sent` of `total` bytes have gone to this host so far.
   void update(const std::string& host, uint64_t sent, uint64_t total, SteadyTime now);
   // "[=====>              ] 12.0 MiB of 48.0 MiB, 6.0 MiB/s"; empty before the first update. The
-  // rate is the average since then.
+  // rate is the average since then. If one host is a tenth behind the rest, ", host3 at 12%"
+  // follows.
   std::string text(SteadyTime now) const;
 
  private:

@@ -115,6 +115,7 @@ struct Inventory {
   size_t keep_releases = 10;             // 0: deploys prune nothing
   bool sets_keep_releases = false;
   bool require_committed = false;
+  bool chains_transfers = true;  // false with `transfers: direct`
   std::string bundle;  // the digest of the masters' bundle, if it was unpacked from one
   std::map<ServiceName, PinnedInputs> pinned;  // of that bundle, by service or application
   SshSettings ssh;

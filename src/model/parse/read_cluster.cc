@@ -62,6 +62,11 @@ Result<std::string> parseRoot(std::string_view text) {
   return std::string(text);
 }
 
+Result<bool> parseIsChain(std::string_view text) {
+  if (text == "chain" || text == "direct") return text == "chain";
+  return fail(Code::kBadInput, "\"{}\" is neither `chain` nor `direct`", printable(text));
+}
+
 Result<std::string> parseAddress(std::string_view text) {
   if (!isIpAddress(text) && !isPlain(text, "."))
     return fail(Code::kBadInput, "\"{}\" is neither an IP address nor a host's name",
@@ -161,6 +166,9 @@ class ClusterReader {
     if (const Node* required = map_.find("require_committed"))
       inventory_.require_committed =
           readTruth(*required, "require_committed", problems_).value_or(true);
+    if (const Node* transfers = map_.find("transfers"))
+      inventory_.chains_transfers =
+          readParsed(*transfers, "transfers", parseIsChain, problems_).value_or(true);
   }
 
   SshSettings readSsh(const Node& node, const std::string& path) {

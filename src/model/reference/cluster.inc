@@ -81,6 +81,13 @@ R"json({
    ],
    "pattern": "^(true|True|TRUE|false|False|FALSE)$"
   },
+  "transfers": {
+   "description": "How a release reaches several hosts. With `chain`, they pass it on to each other, encrypted, on a port of the pool. With `direct`, every copy comes over SSH, and no host listens for one. Default: `chain`.",
+   "enum": [
+    "chain",
+    "direct"
+   ]
+  },
   "ssh": {
    "description": "SSH settings for all hosts. They override `~/.ssh/config`.",
    "type": "object",

@@ -42,6 +42,11 @@ Result<void> followCopy(Operation& operation, const protocol::ReleaseCopy& copy,
 
 }  // namespace
 
+bool hasInstalledLeader(Operation& operation) {
+  return operation.fleet.isWatched() &&
+         !readMasterRecord(operation.registers).value_or(MasterRecord()).keys.empty();
+}
+
 std::map<HostName, PushOutcome> spreadThroughLeader(Operation& operation,
                                                     const ReleaseSource& release,
                                                     const std::vector<HostConnection*>& hosts,
@@ -51,14 +56,14 @@ std::map<HostName, PushOutcome> spreadThroughLeader(Operation& operation,
   std::map<HostName, PushOutcome> outcomes;
   if (size * hosts.size() < kLeastSavedByLeader || !operation.fleet.isWatched()) return outcomes;
   std::vector<Result<ServiceName>> held_by;
-  Result<MasterRecord> masters;
+  bool has_leader = false;
   runTogether(operation, {[&] {
                             held_by = forEachOf<ServiceName>(
                                 operation.fleet, hosts,
                                 [&](HostConnection* host) { return staging.held_by(*host); });
                           },
-                          [&] { masters = readMasterRecord(operation.registers); }});
-  if (!masters || masters->keys.empty()) return outcomes;
+                          [&] { has_leader = hasInstalledLeader(operation); }});
+  if (!has_leader) return outcomes;
 
   ReleaseSource::Holder& holder = *release.holder;
   std::vector<HostConnection*> lacking;

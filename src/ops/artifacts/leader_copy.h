@@ -17,6 +17,9 @@ struct HostStaging {
   bool share = false;  // as in PushRequest
 };
 
+// Whether a leader runs that can copy releases.
+bool hasInstalledLeader(Operation& operation);
+
 // Uploads the release to one of the hosts unless a host has it, and has the leader bring it to the
 // others. Returns those that have got it. It cannot fail: the caller then verifies each host, and
 // uploads what is still missing. Without installed masters, and for a small release, it does

@@ -14,7 +14,6 @@
 #include "base/file.h"
 #include "base/temporary.h"
 #include "model/core/host_paths.h"
-#include "ops/artifacts/pack_writer.h"
 #include "protocol/pack.h"
 
 namespace cctl::ops {
@@ -109,24 +108,31 @@ const ReleaseInfo* PackCache::chooseBase(const std::vector<protocol::OtherVersio
 }
 
 Result<Pack> PackCache::get(const std::vector<uint32_t>& needed, const ReleaseInfo* base,
-                            const CancelToken* cancel) const {
+                            PackEffort effort, const CancelToken* cancel) {
   Pack pack;
   pack.path = paths::join(store_.packsDirectory(release_.service, release_.version),
                           packName(release_, base, needed));
-  static std::mutex computing;
+  static std::mutex computing;  // also guards `digests_`
   const std::lock_guard lock(computing);
-  if (!exists(pack.path)) CCTL_CHECK(compute(pack.path, needed, base, cancel));
+  if (effort == PackEffort::kFast && !exists(pack.path)) pack.path += "-fast";
+  if (!exists(pack.path)) CCTL_CHECK(compute(pack.path, needed, base, effort, cancel));
   CCTL_TRY(pack.file, openFile(pack.path, O_RDONLY));
   struct stat info{};
   if (::fstat(pack.file.get(), &info) != 0) return failErrno(errno, pack.path);
   pack.size = static_cast<uint64_t>(info.st_size);
   pack.id = packId(release_, base, needed, pack.size);
+  std::string& digest = digests_[pack.path + stampOf(pack.path)];
+  if (digest.empty()) {
+    CCTL_TRY(digest, sha256HexOfFd(pack.file.get()));
+  }
+  pack.sha256 = digest;
   return pack;
 }
 
 // The file is not synced: a host rejects a damaged pack, and the sender then deletes it.
 Result<void> PackCache::compute(const std::string& path, const std::vector<uint32_t>& needed,
-                                const ReleaseInfo* base, const CancelToken* cancel) const {
+                                const ReleaseInfo* base, PackEffort effort,
+                                const CancelToken* cancel) const {
   const std::string directory = store_.packsDirectory(release_.service, release_.version);
   CCTL_CHECK(makeDirs(directory));
   evictOldestPacks(directory);
@@ -135,7 +141,7 @@ Result<void> PackCache::compute(const std::string& path, const std::vector<uint3
   Result<void> written = writePack(
       file.get(), pairWithBases(release_, needed, base),
       [&](const FileEntry& entry) { return store_.openFile(release_, entry); },
-      [&](const FileEntry& entry) { return store_.openFile(*base, entry); }, cancel);
+      [&](const FileEntry& entry) { return store_.openFile(*base, entry); }, effort, cancel);
   ::malloc_trim(0);
   if (written && ::rename(temporary.c_str(), path.c_str()) != 0) written = failErrno(errno, path);
   if (!written) ::unlink(temporary.c_str());

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "base/cancel.h"
+#include "ops/artifacts/pack_writer.h"
 #include "protocol/staging.h"
 #include "release/release_store.h"
 
@@ -18,6 +19,7 @@ struct Pack {
   std::string path;
   uint64_t size = 0;
   std::string id;  // for protocol::PackPutRequest
+  std::string sha256;
 };
 
 // Another version of the service, compared with a release.
@@ -48,19 +50,22 @@ class PackCache {
                                 const std::vector<uint32_t>& needed);
 
   // The pack of the files at the `needed` indices. The process computes one pack at a time.
+  // A small pack that exists already also serves for PackEffort::kFast.
   [[nodiscard]] Result<Pack> get(const std::vector<uint32_t>& needed, const ReleaseInfo* base,
-                                 const CancelToken* cancel) const;
+                                 PackEffort effort, const CancelToken* cancel);
 
  private:
   const std::optional<BaseVersion>& loadBase(const std::string& version);
   [[nodiscard]] Result<void> compute(const std::string& path, const std::vector<uint32_t>& needed,
-                                     const ReleaseInfo* base, const CancelToken* cancel) const;
+                                     const ReleaseInfo* base, PackEffort effort,
+                                     const CancelToken* cancel) const;
 
   const release::ReleaseStore& store_;
   const ReleaseInfo& release_;
   std::mutex mutex_;
   // By version. nullopt: not in the store.
   std::map<std::string, std::optional<BaseVersion>> bases_;
+  std::map<std::string, std::string> digests_;  // of packs, by path and stamp; see get()
 };
 
 }  // namespace cctl::ops

@@ -4,6 +4,7 @@
 
 #include <utility>
 
+#include "base/digest.h"
 #include "base/file.h"
 #include "model/core/host_paths.h"
 #include "ops/artifacts/push.h"
@@ -32,15 +33,17 @@ Result<Pack> downloadKeptPack(Operation& operation, HostConnection& host,
                               const protocol::ReleaseCopy& copy, const std::string& path) {
   CCTL_TRY(Fd file, openFile(path, O_RDWR | O_CREAT | O_EXCL, 0600));
   uint64_t received = 0;
+  Sha256 sha256;
   const auto on_data = [&](const protocol::Frame& frame, ShimClient::Upload&) -> Result<void> {
     received += frame.payload.size();
     if (received > copy.pack->size) return fail(Code::kCorrupt, "the kept pack is too long");
+    sha256.update(frame.payload);
     return writeAll(file.get(), frame.payload);
   };
   CCTL_CHECK(
       host.shim->call<protocol::Empty>(protocol::PackReadRequest{copy.from_service, copy.pack->id},
                                        transferDeadline(), operation.cancel, on_data));
-  return Pack{std::move(file), path, received, copy.pack->id};
+  return Pack{std::move(file), path, received, copy.pack->id, sha256.hex()};
 }
 
 }  // namespace

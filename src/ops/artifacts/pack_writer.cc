@@ -3,10 +3,15 @@
 #include <zstd.h>
 
 #include <algorithm>
+#include <atomic>
+#include <condition_variable>
 #include <map>
 #include <memory>
+#include <mutex>
+#include <thread>
 
 #include "base/file.h"
+#include "ops/fleet/runtime.h"
 #include "protocol/pack.h"
 
 namespace cctl::ops {
@@ -15,6 +20,8 @@ namespace {
 constexpr uint64_t kPlainReadSize = 256u << 10;
 constexpr int kPlainLevel = 5;  // still several times faster than a slow link
 constexpr int kPatchLevel = 9;
+constexpr int kFastPlainLevel = 1;
+constexpr int kFastPatchLevel = 3;
 constexpr int kPatchWindowLog = 25;  // covers a segment and its base
 constexpr int kPatchHashLog = 23;
 
@@ -36,65 +43,104 @@ protocol::PackSegment patchSegment(const PackInput& input, uint64_t offset) {
   return {size, 0, start, base_size, input.base->sha256};
 }
 
-class PackWriter {
+// A patch has one part. Consecutive files without a base share segments.
+struct SegmentPlan {
+  struct Part {
+    const PackInput* input;
+    uint64_t offset;
+    uint64_t size;
+  };
+  protocol::PackSegment header{};
+  std::vector<Part> parts{};
+};
+
+std::vector<SegmentPlan> planSegments(const std::vector<PackInput>& inputs) {
+  std::vector<SegmentPlan> plans;
+  for (const PackInput& input : inputs)
+    for (uint64_t offset = 0; offset < input.file->size; offset += plans.back().parts.back().size) {
+      if (input.base != nullptr) {
+        const protocol::PackSegment header = patchSegment(input, offset);
+        plans.push_back({header, {{&input, offset, header.size}}});
+        continue;
+      }
+      if (plans.empty() || plans.back().header.base_size > 0 ||
+          plans.back().header.size == protocol::kMaxSegmentSize)
+        plans.emplace_back();
+      SegmentPlan& plan = plans.back();
+      const uint64_t size =
+          std::min(input.file->size - offset, protocol::kMaxSegmentSize - plan.header.size);
+      plan.parts.push_back({&input, offset, size});
+      plan.header.size += size;
+    }
+  return plans;
+}
+
+// For one thread.
+class SegmentEncoder {
  public:
-  PackWriter(int fd, const CancelToken* cancel) : fd_(fd), cancel_(cancel) {}
+  SegmentEncoder(const OpenEntry& open_file, const OpenEntry& open_base, PackEffort effort)
+      : open_file_(open_file), open_base_(open_base), is_fast_(effort == PackEffort::kFast) {}
 
-  // Consecutive files without a base share segments.
-  Result<void> addPlain(int file, uint64_t size) {
-    for (uint64_t offset = 0; offset < size;) {
-      const uint64_t part =
-          std::min({size - offset, protocol::kMaxSegmentSize - content_.size(), kPlainReadSize});
-      CCTL_CHECK(protocol::readRange(file, offset, part, scratch_));
-      content_ += scratch_;
-      offset += part;
-      if (content_.size() == protocol::kMaxSegmentSize) CCTL_CHECK(flush());
-    }
-    return {};
-  }
-
-  Result<void> addPatch(const PackInput& input, int file, int base) {
-    CCTL_CHECK(flush());
-    for (uint64_t offset = 0; offset < input.file->size; offset += protocol::kMaxSegmentSize) {
-      const protocol::PackSegment segment = patchSegment(input, offset);
-      CCTL_CHECK(protocol::readRange(file, offset, segment.size, content_));
-      CCTL_CHECK(protocol::readRange(base, segment.base_offset, segment.base_size, scratch_));
-      ZSTD_CCtx_setParameter(context_.get(), ZSTD_c_compressionLevel, kPatchLevel);
-      ZSTD_CCtx_setParameter(context_.get(), ZSTD_c_windowLog, kPatchWindowLog);
-      ZSTD_CCtx_setParameter(context_.get(), ZSTD_c_hashLog, kPatchHashLog);
-      ZSTD_CCtx_refPrefix(context_.get(), scratch_.data(), scratch_.size());
-      CCTL_CHECK(writeSegment(segment));
-    }
-    return {};
-  }
-
-  Result<void> flush() {
-    if (content_.empty()) return {};
-    ZSTD_CCtx_setParameter(context_.get(), ZSTD_c_compressionLevel, kPlainLevel);
-    return writeSegment({content_.size(), 0, 0, 0, {}});
+  // The result is valid until the next call.
+  Result<std::string_view> encode(const SegmentPlan& plan) {
+    CCTL_CHECK(readContent(plan));
+    ZSTD_CCtx_reset(context_.get(), ZSTD_reset_session_and_parameters);
+    if (plan.header.base_size == 0)
+      set(ZSTD_c_compressionLevel, is_fast_ ? kFastPlainLevel : kPlainLevel);
+    else
+      CCTL_CHECK(referToBase(plan));
+    constexpr size_t kHeader = protocol::kSegmentHeaderSize;
+    encoded_.resize(kHeader + ZSTD_compressBound(content_.size()));
+    const size_t size = ZSTD_compress2(context_.get(), encoded_.data() + kHeader,
+                                       encoded_.size() - kHeader, content_.data(), content_.size());
+    if (ZSTD_isError(size) != 0) return fail(Code::kError, "zstd: {}", ZSTD_getErrorName(size));
+    protocol::PackSegment header = plan.header;
+    header.frame_size = size;
+    protocol::encodeSegmentHeader(header).copy(encoded_.data(), kHeader);
+    return std::string_view(encoded_).substr(0, kHeader + size);
   }
 
  private:
-  Result<void> writeSegment(protocol::PackSegment segment) {
-    if (cancel_ != nullptr && cancel_->cancelled()) return fail(Code::kCancelled, "interrupted");
-    frame_.resize(ZSTD_compressBound(content_.size()));
-    const size_t size = ZSTD_compress2(context_.get(), frame_.data(), frame_.size(),
-                                       content_.data(), content_.size());
-    if (ZSTD_isError(size) != 0) return fail(Code::kError, "zstd: {}", ZSTD_getErrorName(size));
-    ZSTD_CCtx_reset(context_.get(), ZSTD_reset_session_and_parameters);
+  Result<void> readContent(const SegmentPlan& plan) {
     content_.clear();
-    segment.frame_size = size;
-    CCTL_CHECK(writeAll(fd_, protocol::encodeSegmentHeader(segment)));
-    return writeAll(fd_, std::string_view(frame_).substr(0, size));
+    for (const SegmentPlan::Part& part : plan.parts) {
+      CCTL_TRY(const Fd file, open_file_(*part.input->file));
+      for (uint64_t done = 0; done < part.size; done += scratch_.size()) {
+        CCTL_CHECK(protocol::readRange(file.get(), part.offset + done,
+                                       std::min(part.size - done, kPlainReadSize), scratch_));
+        content_ += scratch_;
+      }
+    }
+    return {};
   }
 
-  int fd_;
-  const CancelToken* cancel_;
+  Result<void> referToBase(const SegmentPlan& plan) {
+    CCTL_TRY(const Fd base, open_base_(*plan.parts.front().input->base));
+    CCTL_CHECK(
+        protocol::readRange(base.get(), plan.header.base_offset, plan.header.base_size, base_));
+    set(ZSTD_c_compressionLevel, is_fast_ ? kFastPatchLevel : kPatchLevel);
+    set(ZSTD_c_windowLog, kPatchWindowLog);
+    if (is_fast_)
+      set(ZSTD_c_enableLongDistanceMatching, 1);
+    else
+      set(ZSTD_c_hashLog, kPatchHashLog);
+    ZSTD_CCtx_refPrefix(context_.get(), base_.data(), base_.size());
+    return {};
+  }
+
+  void set(ZSTD_cParameter name, int value) { ZSTD_CCtx_setParameter(context_.get(), name, value); }
+
+  const OpenEntry& open_file_;
+  const OpenEntry& open_base_;
+  bool is_fast_;
   std::unique_ptr<ZSTD_CCtx, decltype(&ZSTD_freeCCtx)> context_{ZSTD_createCCtx(), ZSTD_freeCCtx};
-  std::string content_;  // of the next segment
+  std::string content_;
   std::string scratch_;
-  std::string frame_;
+  std::string base_;
+  std::string encoded_;
 };
+
+std::atomic<size_t> pack_threads = std::clamp<size_t>(std::thread::hardware_concurrency(), 1, 4);
 
 }  // namespace
 
@@ -123,20 +169,32 @@ std::vector<PackInput> pairWithBases(const ReleaseInfo& release,
   return inputs;
 }
 
+void limitPackThreads(size_t threads) { pack_threads = threads; }
+
 Result<void> writePack(int fd, const std::vector<PackInput>& inputs, const OpenEntry& open_file,
-                       const OpenEntry& open_base, const CancelToken* cancel) {
+                       const OpenEntry& open_base, PackEffort effort, const CancelToken* cancel) {
   CCTL_CHECK(writeAll(fd, protocol::kPackMagic));
-  PackWriter writer(fd, cancel);
-  for (const PackInput& input : inputs) {
-    CCTL_TRY(const Fd file, open_file(*input.file));
-    if (input.base == nullptr) {
-      CCTL_CHECK(writer.addPlain(file.get(), input.file->size));
-      continue;
+  const std::vector<SegmentPlan> plans = planSegments(inputs);
+  std::atomic<size_t> next = 0;
+  std::mutex mutex;  // guards the file and what follows
+  std::condition_variable has_advanced;
+  size_t written = 0;
+  Result<void> result;
+  const size_t threads = std::min(pack_threads.load(), plans.size());
+  systemRuntime().forEach(threads, threads, [&](size_t) {
+    SegmentEncoder encoder(open_file, open_base, effort);
+    for (size_t index = next++; index < plans.size(); index = next++) {
+      Result<std::string_view> encoded = fail(Code::kCancelled, "interrupted");
+      if (cancel == nullptr || !cancel->cancelled()) encoded = encoder.encode(plans[index]);
+      std::unique_lock lock(mutex);
+      has_advanced.wait(lock, [&] { return written == index || !result; });
+      if (result) result = encoded.and_then([&](auto bytes) { return writeAll(fd, bytes); });
+      ++written;
+      has_advanced.notify_all();
+      if (!result) return;
     }
-    CCTL_TRY(const Fd base, open_base(*input.base));
-    CCTL_CHECK(writer.addPatch(input, file.get(), base.get()));
-  }
-  return writer.flush();
+  });
+  return result;
 }
 
 }  // namespace cctl::ops

@@ -26,9 +26,16 @@ std::vector<PackInput> pairWithBases(const ReleaseInfo& release,
 
 using OpenEntry = std::function<Result<Fd>(const FileEntry&)>;
 
-// Writes the pack to `fd`. It needs about 75 MB, whatever the size of the files.
+// kFast is for links above 100 Mbit/s. It takes a fraction of the time, and makes larger packs.
+enum class PackEffort { kSmall, kFast };
+
+// The most threads that compress one pack, for this process. By default four, if it has the CPUs.
+void limitPackThreads(size_t threads);
+
+// Writes the pack to `fd`. Its bytes do not depend on the number of threads. Each thread needs
+// about 75 MB, whatever the size of the files.
 [[nodiscard]] Result<void> writePack(int fd, const std::vector<PackInput>& inputs,
                                      const OpenEntry& open_file, const OpenEntry& open_base,
-                                     const CancelToken* cancel);
+                                     PackEffort effort, const CancelToken* cancel);
 
 }  // namespace cctl::ops

@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "model/core/image_layout.h"
+#include "ops/artifacts/chained_push.h"
 #include "ops/artifacts/pack_cache.h"
 #include "ops/artifacts/relayed_pack.h"
 #include "ops/artifacts/upload.h"
@@ -87,18 +88,20 @@ class Pusher::Attempt {
     Encoding best = Encoding::kRaw;  // the most elaborate encoding to consider
     Relay relay = Relay::kNo;
     const RelayedPack* relayed = nullptr;  // if set, it is the only source of the files
+    const ChainedPush* chained = nullptr;
   };
 
   Attempt(const Pusher& pusher, HostConnection& host, const protocol::OfferReply* offer,
           const Options& options)
       : pusher_(pusher),
-        operation_(pusher.operation_),
+        operation_(options.chained != nullptr ? options.chained->operation : pusher.operation_),
         info_(pusher.release_.info),
         host_(host),
         offer_(offer),
         best_(options.best),
         relay_(options.relay),
-        relayed_(options.relayed) {}
+        relayed_(options.relayed),
+        chained_(options.chained) {}
 
   Result<void> run() {
     const bool listed = protocol::needsFileList(info_.files, &FileEntry::link_target) ||
@@ -166,10 +169,21 @@ class Pusher::Attempt {
            });
   }
 
-  Result<bool> isWorthPacking(const std::vector<uint32_t>& needed, uint64_t total) const {
-    if (best_ == Encoding::kRaw) return false;
-    if (relay_ == Relay::kLikely || isMostlyImageTable(needed, total)) return true;
-    return isWorthCompressing(host_, total, {pusher_.hosts_, pusher_.at_once_}, operation_.cancel);
+  bool choosesForChain() const { return chained_ != nullptr && chained_->on_choice; }
+
+  // nullopt: raw files.
+  Result<std::optional<PackEffort>> chooseEffort(const std::vector<uint32_t>& needed,
+                                                 uint64_t total) const {
+    if (best_ == Encoding::kRaw) return std::nullopt;
+    if (chained_ != nullptr && chained_->effort) return chained_->effort;
+    const bool needs_pack = relay_ == Relay::kLikely || isMostlyImageTable(needed, total);
+    if (choosesForChain())
+      return chooseEffortForChain(
+          host_, total, {chained_->hosts, chained_->crosses_zones, needs_pack}, operation_.cancel);
+    if (needs_pack) return PackEffort::kSmall;
+    CCTL_TRY(const bool packs, isWorthCompressing(host_, total, {pusher_.hosts_, pusher_.at_once_},
+                                                  operation_.cancel));
+    return packs ? std::optional(PackEffort::kSmall) : std::nullopt;
   }
 
   Result<void> sendNeeded(ShimClient::Upload& upload, const std::vector<uint32_t>& needed) {
@@ -178,8 +192,9 @@ class Pusher::Attempt {
       if (relayed_->fits(*offer_, needed)) return putPack(relayed_->pack);
       return fail(Code::kNotFound, "{} needs other files than the first host", host_.name);
     }
-    CCTL_TRY(const bool packs, isWorthPacking(needed, total));
-    if (packs) return sendPack(needed);
+    CCTL_TRY(const std::optional<PackEffort> effort, chooseEffort(needed, total));
+    if (effort) return sendPack(needed, total, *effort);
+    if (choosesForChain()) CCTL_CHECK(chained_->on_choice(nullptr));
     Sender sender(operation_, host_, upload, pusher_.at_once_, total);
     for (const uint32_t index : needed) {
       CCTL_TRY(const Fd file, pusher_.release_.open(info_.files[index]));
@@ -189,33 +204,48 @@ class Pusher::Attempt {
     return {};
   }
 
-  Result<void> sendPack(const std::vector<uint32_t>& needed) {
+  Result<void> sendPack(const std::vector<uint32_t>& needed, uint64_t total, PackEffort effort) {
     const ReleaseInfo* base =
         best_ == Encoding::kPatch ? pusher_.packs_->chooseBase(offer_->others, needed) : nullptr;
     outcome_.encoding = base ? Encoding::kPatch : Encoding::kCompressed;
-    CCTL_TRY(const Pack pack, pusher_.packs_->get(needed, base, operation_.cancel));
+    CCTL_TRY(const Pack pack, pusher_.packs_->get(needed, base, effort, operation_.cancel));
     pack_path_ = pack.path;
     if (relay_ != Relay::kNo) {
       const BaseVersion* nearest = nearestBase();
       outcome_.kept = {pack.id, pack.size, nearest ? nearest->patchable.version.str() : ""};
     }
+    if (const ChosenPack chosen{pack, effort, total}; choosesForChain())
+      CCTL_CHECK(chained_->on_choice(&chosen));
     return putPack(pack);
   }
 
+  // A shim deletes a pack whose stored part was damaged, so the second try sends all of it.
   Result<void> putPack(const Pack& pack) {
+    const Result<void> put = putRestOfPack(pack);
+    if (put || put.error().code != Code::kCorrupt || outcome_.resumed + outcome_.passed == 0)
+      return put;
+    operation_.events.warning(
+        host_.name.str(), withoutHost(host_.name, put.error().message) + "; sending all of it");
+    return putRestOfPack(pack);
+  }
+
+  Result<void> putRestOfPack(const Pack& pack) {
     const auto on_item = [&](const protocol::Frame& frame,
                              ShimClient::Upload& upload) -> Result<void> {
       CCTL_TRY(const auto start, protocol::decodeReply<protocol::PackOffset>(frame.payload));
-      outcome_.resumed = std::min(start.offset, pack.size);
-      const uint64_t rest = pack.size - outcome_.resumed;
+      const uint64_t stored = std::min(start.offset, pack.size);
+      const auto before = chained_ != nullptr ? chained_->stored_before() : std::nullopt;
+      outcome_.resumed = std::min(stored, before.value_or(stored));
+      outcome_.passed = stored - outcome_.resumed;
+      const uint64_t rest = pack.size - stored;
       CCTL_CHECK(Sender(operation_, host_, upload, pusher_.at_once_, rest)
-                     .send(pack.file.get(), outcome_.resumed, rest));
-      outcome_.sent = rest;
+                     .send(pack.file.get(), stored, rest));
+      outcome_.sent += rest;
       return upload.end();
     };
     CCTL_CHECK(host_.shim->call<protocol::Empty>(
         protocol::PackPutRequest{info_.service.str(), pack.id, pack.size,
-                                 outcome_.kept.has_value()},
+                                 outcome_.kept.has_value(), pack.sha256},
         transferDeadline(), operation_.cancel, on_item));
     return {};
   }
@@ -228,6 +258,7 @@ class Pusher::Attempt {
   Encoding best_;
   Relay relay_;
   const RelayedPack* relayed_;
+  const ChainedPush* chained_;
   BaseVersion same_release_{};  // that another process has: the difference is empty
   PushOutcome outcome_;
   std::string pack_path_;
@@ -269,15 +300,27 @@ Result<PushOutcome> Pusher::pushRelayed(HostConnection& host, const protocol::Of
   return attempt.outcome();
 }
 
+Pusher::Lack Pusher::estimateLack(const protocol::OfferReply& offer) const {
+  const std::vector<FileEntry>& files = release_.info.files;
+  Lack lack;
+  if (const BaseVersion* base = packs_ ? packs_->nearestBase(offer.others) : nullptr) {
+    lack.base_version = base->patchable.version.str();
+    for (const uint32_t index : base->changed) lack.most_bytes += files[index].size;
+  } else {
+    for (const FileEntry& file : files) lack.most_bytes += file.size;
+  }
+  return lack;
+}
+
 // A patch that fails is followed by compressed files, and those by raw ones.
 Result<PushOutcome> Pusher::push(HostConnection& host, const protocol::OfferReply* offer,
-                                 Relay relay) const {
+                                 Relay relay, const ChainedPush* chained) const {
   CCTL_TRY(const bool is_shared, shareInstalledImage(host));
   if (is_shared) return PushOutcome{.installed = true};
   CCTL_TRY(HostConnection * bulk, operation_.fleet.bulk(host));
   Encoding best = offer != nullptr && packs_ ? Encoding::kPatch : Encoding::kRaw;
   for (uint64_t wasted = 0;;) {
-    Attempt attempt(*this, *bulk, offer, {best, relay});
+    Attempt attempt(*this, *bulk, offer, {best, relay, nullptr, chained});
     const Result<void> pushed = attempt.run();
     PushOutcome outcome = attempt.outcome();
     outcome.sent += wasted;

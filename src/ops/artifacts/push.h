@@ -64,6 +64,7 @@ struct PushOutcome {
   uint64_t resumed = 0;    // bytes that an interrupted push had delivered
   Encoding encoding = Encoding::kRaw;
   std::optional<protocol::KeptPack> kept{};
+  uint64_t passed = 0;  // bytes that came from another host of a chain
 };
 
 // Whether the leader is to pass an upload on to other hosts. Unless it is kNo, the host keeps its
@@ -71,6 +72,7 @@ struct PushOutcome {
 enum class Relay { kNo, kPossible, kLikely };
 
 class PackCache;
+struct ChainedPush;
 struct RelayedPack;
 
 // Pushes one release to `hosts` hosts, on a thread each.
@@ -84,7 +86,14 @@ class Pusher {
   // kRefused when other content stands there under this version, kNoSpace when its disk is full;
   // nothing half-written is visible then.
   [[nodiscard]] Result<PushOutcome> push(HostConnection& host, const protocol::OfferReply* offer,
-                                         Relay relay = Relay::kNo) const;
+                                         Relay relay = Relay::kNo,
+                                         const ChainedPush* chained = nullptr) const;
+  // What a host with this offer lacks. Hosts with the same base usually need the same pack.
+  struct Lack {
+    std::string base_version{};  // empty: it has no old version
+    uint64_t most_bytes = 0;
+  };
+  Lack estimateLack(const protocol::OfferReply& offer) const;
   // The same with a pack that was made for another host. It opens no file of the release, and fails
   // if the pack does not fit.
   [[nodiscard]] Result<PushOutcome> pushRelayed(HostConnection& host,

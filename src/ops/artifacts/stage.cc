@@ -1,11 +1,15 @@
 #include "ops/artifacts/stage.h"
 
 #include <algorithm>
+#include <map>
+#include <mutex>
 #include <optional>
 
 #include "base/digest.h"
 #include "model/config/master_service.h"
 #include "model/place/placement.h"
+#include "ops/artifacts/chain.h"
+#include "ops/artifacts/chained_push.h"
 #include "ops/artifacts/host_check.h"
 #include "ops/artifacts/leader_copy.h"
 #include "ops/artifacts/privilege.h"
@@ -21,6 +25,10 @@ namespace {
 std::string installedText(const ReleaseInfo& info, const PushOutcome& pushed) {
   std::string text =
       fmt::format("{} {} installed, {} sent", info.service, info.version, humanSize(pushed.sent));
+  if (pushed.passed > 0)
+    text = fmt::format("{} {} installed, {}{} passed on by another host", info.service,
+                       info.version, pushed.sent > 0 ? humanSize(pushed.sent) + " sent and " : "",
+                       humanSize(pushed.passed));
   if (pushed.encoding == Encoding::kPatch) text += " as a patch";
   if (pushed.encoding == Encoding::kCompressed) text += " compressed";
   if (pushed.resumed > 0) text += fmt::format(", resumed after {}", humanSize(pushed.resumed));
@@ -69,6 +77,7 @@ class Stager {
          const std::vector<HostConnection*>& hosts)
       : operation_(operation),
         staging_(staging),
+        release_(release),
         info_(release.info),
         check_(info_, staging.manifest),
         pusher_(operation, release, hosts.size(), mayShareFiles(staging.manifest, hosts)),
@@ -79,17 +88,16 @@ class Stager {
   }
 
   // Call it first. A master that is about to be replaced copies nothing.
-  void spread(const std::vector<HostConnection*>& hosts) {
+  void spread(std::vector<HostConnection*> hosts) {
     if (staging_.verified || info_.service.str() == kMasterService) return;
     // The leader has nothing to copy yet, but a later process or standby may get it from this host.
     is_first_holder_ = hosts.size() == 1 && staging_.release.holder->host.empty();
     if (is_first_holder_) return;
+    const bool shares = mayShareFiles(staging_.manifest, hosts);
+    passAlongChains(hosts);
+    std::erase_if(hosts, [&](const HostConnection* host) { return chained_.contains(host->name); });
     const auto held_by = [&](HostConnection& host) -> Result<ServiceName> {
-      protocol::OfferRequest offer = offer_;
-      offer.verify = false;
-      CCTL_TRY(const auto reply, host.shim->call<protocol::OfferReply>(
-                                     offer, Deadline::in(kRequestTimeout), operation_.cancel));
-      CCTL_CHECK(checkHost(host, &reply));
+      CCTL_TRY(const auto reply, offerAndCheck(host));
       return reply.has_release ? info_.service : ServiceName(reply.held_by);
     };
     const auto upload = [&](HostConnection& host) {
@@ -97,16 +105,17 @@ class Stager {
         return staged.pushed;
       });
     };
-    spread_ = spreadThroughLeader(operation_, staging_.release, hosts,
-                                  {held_by, upload, mayShareFiles(staging_.manifest, hosts)});
+    spread_ = spreadThroughLeader(operation_, staging_.release, hosts, {held_by, upload, shares});
   }
 
   Result<Staged> stageFiles(HostConnection& host) const {
+    if (chained_.contains(host.name)) return chained_.at(host.name);
     if (!is_first_holder_ || !operation_.fleet.isWatched()) return stageFiles(host, Relay::kNo);
     return stageFiles(host, staging_.manifest.failover ? Relay::kLikely : Relay::kPossible);
   }
 
-  Result<Staged> stageFiles(HostConnection& host, Relay relay) const {
+  Result<Staged> stageFiles(HostConnection& host, Relay relay,
+                            const ChainedPush* chained = nullptr) const {
     if (operation_.cancel != nullptr && operation_.cancel->cancelled())
       return fail(Code::kCancelled, "interrupted");
     const auto reply = host.shim->call<protocol::OfferReply>(offer_, Deadline::in(kRequestTimeout),
@@ -117,7 +126,7 @@ class Stager {
     Staged staged;
     staged.has_spec = staging_.spec.empty() || (reply && reply->has_spec);
     if (!staging_.release.isNone() && !(reply && reply->has_release)) {
-      CCTL_TRY(staged.pushed, pusher_.push(host, offer, relay));
+      CCTL_TRY(staged.pushed, pusher_.push(host, offer, relay, chained));
     }
     if (staged.pushed.installed) {
       if (!warning.empty()) operation_.warnOnce(host.name.str(), warning);
@@ -143,6 +152,28 @@ class Stager {
   }
 
  private:
+  Result<protocol::OfferReply> offerAndCheck(HostConnection& host) const {
+    protocol::OfferRequest offer = offer_;
+    offer.verify = false;
+    CCTL_TRY(auto reply, host.shim->call<protocol::OfferReply>(offer, Deadline::in(kRequestTimeout),
+                                                               operation_.cancel));
+    CCTL_CHECK(checkHost(host, &reply));
+    return reply;
+  }
+
+  void passAlongChains(const std::vector<HostConnection*>& hosts) {
+    std::mutex mutex;
+    const auto install = [&](HostConnection& host, Relay relay, const ChainedPush& chained) {
+      const Result<Staged> staged = stageFiles(host, relay, &chained);
+      const std::lock_guard lock(mutex);
+      if (staged || !chained.operation.isCancelled()) chained_.insert_or_assign(host.name, staged);
+      return staged.transform([](const Staged& one) { return one.pushed; });
+    };
+    spreadInChains(operation_, release_, *staging_.release.holder, pusher_, hosts,
+                   {[&](HostConnection& host) { return offerAndCheck(host); }, install,
+                    staging_.only_stores || staging_.manifest.failover});
+  }
+
   Result<std::string> checkHost(HostConnection& host, const protocol::OfferReply* offer) const {
     if (staging_.only_stores) return std::string();
     if (offer != nullptr && offer->facts) return check_.judge(host, toProbedHost(*offer->facts));
@@ -165,10 +196,12 @@ class Stager {
 
   Operation& operation_;
   const Staging& staging_;
+  const ReleaseSource& release_;
   const ReleaseInfo& info_;
   HostCheck check_;
   Pusher pusher_;
   protocol::OfferRequest offer_;
+  std::map<HostName, Result<Staged>> chained_;
   std::map<HostName, PushOutcome> spread_;
   bool is_first_holder_ = false;
 };

@@ -8,7 +8,8 @@
 // 2. Check what needs no host (preflight.h), and then each host (host_check.h).
 // 3. Fix the version's digest in the registry. From then on, the version never means other files.
 // 4. Send each host what it lacks of the release, its signatures and the spec (push.h). The files
-//    travel as a compressed *pack*, and the leader can copy them between hosts (leader_copy.h).
+//    travel as a compressed *pack*, which the hosts pass on to each other (chain.h). The leader
+//    can copy it to those that a chain has not reached (leader_copy.h).
 // 5. After the deploy, keep spare copies of the spec (spare_specs.h), and remove old releases
 //    (retention.h).
 //

@@ -20,7 +20,21 @@ constexpr uint64_t kUploadChunk = 128u << 10;
 constexpr uint64_t kStreamQueue = 4u << 20;     // what a stream queues before a write blocks
 constexpr uint64_t kQueuedInTotal = 16u << 20;  // for all hosts
 
-// Bytes per second. The data is random, because SSH may compress.
+// Bytes per second, within --bwlimit.
+Result<uint64_t> rateOfLink(HostConnection& host, uint64_t bytes, const CancelToken* cancel) {
+  const uint64_t limit = uploadThrottle().rate() == 0 ? UINT64_MAX : uploadThrottle().rate();
+  if (limit < kFastLinkRate) return limit;
+  CCTL_TRY(uint64_t rate, measureLink(host, 192u << 10, cancel));
+  // So short a test is disturbed by TCP's slow start and by scheduling.
+  if (rate < kFastLinkRate && rate >= kFastLinkRate / 3) {
+    CCTL_TRY(rate, measureLink(host, std::min<size_t>(bytes / 4, 1u << 20), cancel));
+  }
+  return std::min(rate, limit);
+}
+
+}  // namespace
+
+// The data is random, because SSH may compress.
 Result<uint64_t> measureLink(HostConnection& host, size_t bytes, const CancelToken* cancel) {
   static const std::string kNoise = [] {
     std::minstd_rand random;
@@ -39,8 +53,6 @@ Result<uint64_t> measureLink(HostConnection& host, size_t bytes, const CancelTok
   return reply.bytes * 1'000'000 / std::max<uint64_t>(reply.micros, 1);
 }
 
-}  // namespace
-
 Deadline transferDeadline() {
   return Deadline::in(std::chrono::hours(uploadThrottle().rate() == 0 ? 1 : 48));
 }
@@ -52,11 +64,21 @@ Result<bool> isWorthCompressing(HostConnection& host, uint64_t bytes, Receivers 
   if (const uint64_t limit = uploadThrottle().rate();
       limit != 0 && limit / hosts.at_once < kFastLinkRate)
     return true;
-  CCTL_TRY(const uint64_t rate, measureLink(host, 192u << 10, cancel));
-  if (rate >= kFastLinkRate || rate < kFastLinkRate / 3) return rate < kFastLinkRate;
-  // So short a test is disturbed by TCP's slow start and by scheduling.
-  CCTL_TRY(const uint64_t second, measureLink(host, std::min<size_t>(bytes / 4, 1u << 20), cancel));
-  return second < kFastLinkRate;
+  CCTL_TRY(const uint64_t rate, rateOfLink(host, bytes, cancel));
+  return rate < kFastLinkRate;
+}
+
+Result<std::optional<PackEffort>> chooseEffortForChain(HostConnection& first, uint64_t bytes,
+                                                       ChainReceivers chain,
+                                                       const CancelToken* cancel) {
+  constexpr uint64_t kSmallestFastPack = 4u << 20;  // less takes no time at any effort
+  if (bytes < kSmallestCompressedPush && !chain.needs_pack) return std::nullopt;
+  const bool packs = chain.needs_pack || chain.hosts >= kHostsThatShareAPack;
+  const bool may_hurry = bytes >= kSmallestFastPack && !chain.crosses_zones;
+  if (packs && !may_hurry) return PackEffort::kSmall;
+  CCTL_TRY(const uint64_t rate, rateOfLink(first, bytes, cancel));
+  if (!packs && rate / chain.hosts >= kFastLinkRate) return std::nullopt;
+  return may_hurry && rate >= kFastLinkRate ? PackEffort::kFast : PackEffort::kSmall;
 }
 
 Sender::Sender(const Operation& operation, HostConnection& host, ShimClient::Upload& upload,

@@ -2,8 +2,10 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 
+#include "ops/artifacts/pack_writer.h"
 #include "ops/core/operation.h"
 
 namespace cctl::ops {
@@ -21,6 +23,22 @@ struct Receivers {
 // hosts, which share the work, and if this host's share of the link is below 100 Mbit/s.
 [[nodiscard]] Result<bool> isWorthCompressing(HostConnection& host, uint64_t bytes, Receivers hosts,
                                               const CancelToken* cancel);
+
+// The same for the first host of a chain, whose pack all `hosts` get. nullopt: raw files, and no
+// chain. A chain across zones is as slow as the links between them, which are not measured.
+struct ChainReceivers {
+  size_t hosts = 2;
+  bool crosses_zones = false;
+  bool needs_pack = false;  // on any link
+};
+[[nodiscard]] Result<std::optional<PackEffort>> chooseEffortForChain(HostConnection& first,
+                                                                     uint64_t bytes,
+                                                                     ChainReceivers chain,
+                                                                     const CancelToken* cancel);
+
+// Sends `bytes` of noise, and returns the rate at which they arrived, in bytes per second.
+[[nodiscard]] Result<uint64_t> measureLink(HostConnection& host, size_t bytes,
+                                           const CancelToken* cancel);
 
 // The data of one request.
 class Sender {

@@ -15,6 +15,8 @@
 namespace cctl::ops {
 namespace {
 
+constexpr size_t kAppliedAtOnce = 8;
+
 struct Draft {
   Wanted wanted;
   Seen seen;
@@ -103,7 +105,10 @@ Result<void> performApply(Operation& operation, const ApplyRequest& request, Dra
   const Timer timer(operation.runtime());
   if (request.service == ServiceName(kIngressService)) CCTL_CHECK(retryOrdersNow(operation));
   CarriedOut done = carryOut(operation, approvedGroups(draft.wanted, draft.proposal),
-                             {tasksOf(draft.proposal), request.parallel},
+                             {.tasks = tasksOf(draft.proposal),
+                              .parallel = request.parallel,
+                              .by_default = kAppliedAtOnce,
+                              .is_cautious = request.parallel == 0},
                              sentWithoutWork(operation.inventory(), request, draft));
   for (DeployOutcomes& group : done.groups) addApplied(std::move(group), outcome);
   if (done.refusal) outcome.error = done.refusal;

@@ -80,6 +80,7 @@ struct KnownSizes {
 
 struct HostAnswers;
 class RecentReads;
+class StartTurns;
 
 struct OperationShared {
   HostPool& fleet;
@@ -102,6 +103,7 @@ struct OperationShared {
   std::shared_ptr<UncleanStops> unclean_stops = std::make_shared<UncleanStops>();
   const HostAnswers* answers = nullptr;  // set only in the operation of a CommandSnapshot
   RecentReads* recent = nullptr;         // set only in one of a command's several tasks
+  StartTurns* start_turns = nullptr;     // set only while those share the bounds of hosts
 };
 
 // What a copy notes for itself. takeFindings() brings it back.

@@ -6,7 +6,9 @@
 
 #include "ops/checkout/inventory_commit.h"
 #include "ops/core/new_record.h"
+#include "ops/core/probe.h"
 #include "ops/core/recent_reads.h"
+#include "ops/engine/start_turns.h"
 #include "ops/engine/sync.h"
 #include "ops/placement/host_sizes.h"
 #include "ops/rendering/deployed.h"
@@ -41,24 +43,62 @@ class TaskSink final : public EventSink {
 };
 
 // Without the deployed manifests, any two tasks may conflict.
-void findConflicts(const Operation& operation, std::vector<Task>& tasks) {
+void findConflicts(const Operation& operation, TaskList& list) {
   Operation reader = operation;
   const Result<const ServiceMap*> deployed = servicesAsDeployed(reader);
-  for (Task& task : tasks) task.runs_alone |= !deployed;
-  relateTasks(operation.inventory(), deployed ? **deployed : operation.inventory().services, tasks);
+  for (Task& task : list.tasks) task.runs_alone |= !deployed;
+  const ServiceMap& services = deployed ? **deployed : operation.inventory().services;
+  relateTasks(operation.inventory(), services, list.tasks);
+  if (!list.is_cautious) return;
+  addCautiousConflicts(operation.inventory(), services, list.tasks);
+  if (!mayOverlap(list.tasks)) list.parallel = 1;
+}
+
+// Enters what each task uses on the hosts where it starts instances. A new instance counts with its
+// memory limit.
+FreeMemory measureMemory(Operation& operation, std::vector<Task>& tasks) {
+  std::set<HostName> hosts;
+  for (const Task& task : tasks)
+    for (const auto& [host, count] : task.starts) hosts.insert(host);
+  const std::vector<HostName> names(hosts.begin(), hosts.end());
+  operation.fleet.begin(names, Need::kShim);
+  FreeMemory free;
+  for (const auto& [host, report] : probeAll(operation, connectedOf(operation.fleet, names), "")) {
+    if (!report) continue;
+    free[host] = report->status.memory_available;
+    for (Task& task : tasks) {
+      if (!task.starts.contains(host)) continue;
+      for (const ServiceName& service : task.services) {
+        uint64_t used = 0;
+        for (const protocol::InstanceStatus& one : ofService(report->instances, service))
+          used += std::max(one.rss, one.total_rss);
+        if (const Manifest* manifest = operation.inventory().findService(service);
+            manifest != nullptr && used == 0)
+          used = manifest->limits.memory.value_or(0) * task.starts.at(host);
+        task.memory[host] += used;
+      }
+    }
+  }
+  return free;
 }
 
 class TaskRunner {
  public:
-  TaskRunner(Operation& operation, const TaskList& list, StartBounds bounds, const TaskWork& work)
-      : operation_(operation), list_(list), bounds_(std::move(bounds)), work_(work) {}
+  TaskRunner(Operation& operation, const TaskList& list, StartBounds bounds, FreeMemory free,
+             const TaskWork& work)
+      : operation_(operation),
+        list_(list),
+        bounds_(std::move(bounds)),
+        free_(std::move(free)),
+        work_(work) {}
 
   // Runs on each worker.
   void serve() {
     std::unique_lock lock(mutex_);
     while (!has_failed_) {
       const NextTask next = is_syncing_ ? NextTask{NextTask::Kind::kWait}
-                                        : decideNextTask(list_.tasks, states_, bounds_);
+                                        : decideNextTask(list_.tasks, states_, bounds_,
+                                                         list_.is_cautious ? &free_ : nullptr);
       if (next.kind == NextTask::Kind::kNone) return;
       if (next.kind == NextTask::Kind::kBegin) runTask(next.index, lock);
       if (next.kind == NextTask::Kind::kSync) syncEnded(lock);
@@ -95,6 +135,7 @@ class TaskRunner {
     for (const ServiceName& one : task.services) names.insert(own.inventory().applicationOf(one));
     own.command = withoutOtherSets(own.command, names);
     if (is_parallel_) own.on_locked = nullptr;
+    if (is_parallel_ && list_.is_cautious) own.start_turns = &start_turns_;
     suggestParallel(index);
     setState(index, TaskState::kRunning);
     lock.unlock();
@@ -164,6 +205,8 @@ class TaskRunner {
   Operation& operation_;
   const TaskList& list_;
   const StartBounds bounds_;
+  const FreeMemory free_;
+  StartTurns start_turns_{bounds_};
   const TaskWork& work_;
   const bool is_parallel_ = list_.workers() > 1;
   const std::shared_ptr<const ServiceMap> deployed_ = operation_.deployed;
@@ -193,10 +236,13 @@ Result<StartBounds> prepareForWorkers(Operation& operation, const TaskList& list
 
 Result<TasksDone> runTasks(Operation& operation, TaskList list, const TaskWork& work) {
   if (list.tasks.empty()) return TasksDone();
+  if (list.is_cautious && list.tasks.size() > 1) findConflicts(operation, list);
   const size_t workers = list.workers();
   CCTL_TRY(StartBounds bounds, workers > 1 ? prepareForWorkers(operation, list) : StartBounds());
-  if (list.tasks.size() > 1) findConflicts(operation, list.tasks);
-  TaskRunner runner(operation, list, std::move(bounds), work);
+  if (!list.is_cautious && list.tasks.size() > 1) findConflicts(operation, list);
+  FreeMemory free =
+      list.is_cautious && workers > 1 ? measureMemory(operation, list.tasks) : FreeMemory();
+  TaskRunner runner(operation, list, std::move(bounds), std::move(free), work);
   operation.runtime().forEach(workers, workers, [&](size_t) { runner.serve(); });
   if (list.tasks.size() > 1) operation.events.onProgress({});
   return runner.takeResult();

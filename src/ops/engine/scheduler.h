@@ -19,6 +19,7 @@ struct TaskList {
   size_t by_default = 1;
   CheckoutUse settings = CheckoutUse::kIfCurrent;  // for the syncs
   bool shares_locks = false;                       // the command holds those of all tasks
+  bool is_cautious = false;  // without `parallel`, the further rules of plan/tasks.h apply
 
   size_t workers() const { return std::min(tasks.size(), parallel > 0 ? parallel : by_default); }
 };

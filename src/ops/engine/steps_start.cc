@@ -4,6 +4,7 @@
 
 #include "ops/core/observe.h"
 #include "ops/data/data_presence.h"
+#include "ops/engine/start_turns.h"
 #include "ops/engine/steps.h"
 #include "ops/engine/steps_early_publish.h"
 #include "ops/ingress/trial_visits.h"
@@ -236,6 +237,7 @@ StepResult perform(const Execution& run, const StartStep& step, const Progress& 
   run.operation.runtime().forEach(lanes.size(), run.operation.fleet.forks(), [&](size_t lane) {
     if (publisher) publisher->beginLane();
     for (const size_t i : lanes[lane]) {
+      const StartTurn turn(run.operation, step.items[i]);
       attempts[i] = startOnFreePorts(run, step.items[i], *endpoints, step.in_handover, progress);
       if (publisher && !attempts[i].failure)
         publisher->add(step.items[i].instance, *attempts[i].running);

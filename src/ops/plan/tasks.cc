@@ -63,6 +63,14 @@ bool fitsBounds(const Task& task, const std::map<HostName, size_t>& starting,
   });
 }
 
+bool fitsMemory(const Task& task, const FreeMemory& used, const FreeMemory& free) {
+  return std::ranges::all_of(task.memory, [&](const auto& one) {
+    const auto& [host, bytes] = one;
+    return !used.contains(host) ||
+           used.at(host) + bytes <= (free.contains(host) ? free.at(host) : 0);
+  });
+}
+
 }  // namespace
 
 void Task::claimPort(const HostName& host, int port) {
@@ -112,15 +120,43 @@ void relateTasks(const Inventory& inventory, const ServiceMap& deployed, std::ve
     }
 }
 
+void addCautiousConflicts(const Inventory& inventory, const ServiceMap& deployed,
+                          std::vector<Task>& tasks) {
+  ServiceEdges linked;
+  for (const ServiceMap* services : {&inventory.services, &deployed})
+    for (const auto& [service, manifest] : *services)
+      for (const ServiceLink& link : manifest.links) {
+        linked[service].insert(link.target);
+        linked[link.target].insert(service);
+      }
+  for (size_t i = 0; i < tasks.size(); ++i) {
+    Task& task = tasks[i];
+    const auto neighbors = withNeighbors(linked, {task.services.begin(), task.services.end()});
+    for (size_t earlier = 0; earlier < i; ++earlier)
+      if (!std::ranges::contains(task.follows, earlier) &&
+          (task.is_delicate || tasks[earlier].is_delicate ||
+           haveCommon(tasks[earlier].services, neighbors)))
+        task.follows.push_back(earlier);
+  }
+}
+
+bool mayOverlap(const std::vector<Task>& tasks) {
+  for (size_t i = 1; i < tasks.size(); ++i)
+    if (!std::ranges::contains(tasks[i].follows, i - 1)) return true;
+  return false;
+}
+
 NextTask decideNextTask(const std::vector<Task>& tasks, const std::vector<TaskState>& states,
-                        const StartBounds& bounds) {
+                        const StartBounds& bounds, const FreeMemory* free) {
   if (std::ranges::count(states, TaskState::kWaiting) == 0) return {};
   std::map<HostName, size_t> starting;
+  FreeMemory used;
   for (size_t i = 0; i < tasks.size(); ++i) {
     if (states[i] == TaskState::kUnsynced && tasks[i].changes_routes)
       return {NextTask::Kind::kSync};
     if (states[i] != TaskState::kRunning) continue;
     for (const auto& [host, count] : tasks[i].starts) starting[host] += count;
+    for (const auto& [host, bytes] : tasks[i].memory) used[host] += bytes;
   }
   for (size_t i = 0; i < tasks.size(); ++i) {
     const auto follows_any = [&](TaskState state) {
@@ -128,7 +164,9 @@ NextTask decideNextTask(const std::vector<Task>& tasks, const std::vector<TaskSt
                                  [&](size_t earlier) { return states[earlier] == state; });
     };
     if (states[i] != TaskState::kWaiting || follows_any(TaskState::kWaiting) ||
-        follows_any(TaskState::kRunning) || !fitsBounds(tasks[i], starting, bounds))
+        follows_any(TaskState::kRunning) ||
+        !(free != nullptr ? fitsMemory(tasks[i], used, *free)
+                          : fitsBounds(tasks[i], starting, bounds)))
       continue;
     return {follows_any(TaskState::kUnsynced) ? NextTask::Kind::kSync : NextTask::Kind::kBegin, i};
   }

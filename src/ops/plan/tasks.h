@@ -6,6 +6,11 @@
 // - both touch a service: their own, its application, the owner of its data, or a dependent one
 //   that renders their endpoints, also through further restarts;
 // - both claim a fixed port of a host, or the host name of a route.
+//
+// Unless the operator has chosen a number, `apply` is *cautious*. Then also
+// - a delicate task runs alone;
+// - tasks whose services are linked conflict, even if the link is not ordered;
+// - tasks overlap on a host only if its free memory covers what they use there now.
 #pragma once
 
 #include <map>
@@ -26,6 +31,10 @@ struct Task {
   std::set<std::string> claims{};
   bool runs_alone = false;
   bool changes_routes = false;
+  // It is stateful, has a deploy hook or a gap, or is the first to try an edit that others may
+  // share.
+  bool is_delicate = false;
+  std::map<HostName, uint64_t> memory{};  // bytes that it uses now, where it starts instances
 
   // Set by relateTasks().
   std::set<ServiceName> touched{};
@@ -38,6 +47,13 @@ struct Task {
 
 // It considers both the deployed manifests and those of the inventory.
 void relateTasks(const Inventory& inventory, const ServiceMap& deployed, std::vector<Task>& tasks);
+// Adds the conflicts of a cautious command to those of relateTasks().
+void addCautiousConflicts(const Inventory& inventory, const ServiceMap& deployed,
+                          std::vector<Task>& tasks);
+// Whether any two of the related tasks can run at the same time.
+bool mayOverlap(const std::vector<Task>& tasks);
+
+using FreeMemory = std::map<HostName, uint64_t>;  // bytes; a host that is missing has none
 
 enum class TaskState {
   kWaiting,
@@ -53,8 +69,9 @@ struct NextTask {
 };
 
 // What an idle worker does. A task renders from the endpoints and routes of those that it follows,
-// so they are synced first. One task may exceed the bounds while no other runs.
+// so they are synced first. One task may exceed the bounds while no other runs. With `free`, memory
+// is the bound, and the starts take their turns later (engine/start_turns.h).
 NextTask decideNextTask(const std::vector<Task>& tasks, const std::vector<TaskState>& states,
-                        const StartBounds& bounds);
+                        const StartBounds& bounds, const FreeMemory* free = nullptr);
 
 }  // namespace cctl::ops

@@ -12,9 +12,11 @@
 #include "base/file.h"
 #include "model/core/names.h"
 #include "protocol/staging.h"
+#include "shim/control/chain_requests.h"
 #include "shim/control/file_reads.h"
 #include "shim/control/heartbeat.h"
 #include "shim/host.h"
+#include "shim/os/workers.h"
 #include "shim/releases/host_facts.h"
 #include "shim/releases/kept_packs.h"
 #include "shim/releases/packs.h"
@@ -104,13 +106,14 @@ class LinkTest final : public Request {
 
 class PackUpload final : public Request {
  public:
-  PackUpload(std::string root, KeptPacks& kept, protocol::PackPutRequest request, Fd file,
+  PackUpload(Host& host, KeptPacks& kept, protocol::PackPutRequest request, Fd file,
              Responder responder)
-      : root_(std::move(root)),
+      : host_(host),
         kept_(kept),
         request_(std::move(request)),
         file_(std::move(file)),
         offset_(static_cast<uint64_t>(::lseek(file_.get(), 0, SEEK_CUR))),
+        is_resumed_(offset_ > 0),
         responder_(std::move(responder)) {
     if (offset_ > request_.size)
       discard({Code::kCorrupt, "the stored pack is longer than announced"});
@@ -119,6 +122,7 @@ class PackUpload final : public Request {
   }
 
   void onData(std::string_view bytes) override {
+    if (hasher_) return;
     offset_ += bytes.size();
     if (offset_ > request_.size)
       return discard({Code::kCorrupt, "the pack is longer than announced"});
@@ -126,24 +130,42 @@ class PackUpload final : public Request {
   }
 
   void onEnd() override {
+    if (hasher_) return;
     if (offset_ < request_.size)
       return discard({Code::kCorrupt, "the pack is shorter than announced"});
+    if (!is_resumed_ || request_.sha256.empty()) return accept();
+    hasher_.emplace(
+        host_.loop,
+        [fd = file_.get()] {
+          ::lseek(fd, 0, SEEK_SET);
+          return sha256HexOfFd(fd);
+        },
+        [this](const Result<std::string>& sha256) {
+          if (sha256 == request_.sha256) return accept();
+          discard({Code::kCorrupt, "the stored part of the pack is damaged"});
+        },
+        Worker::Options{.file = file_.get()});
+  }
+
+ private:
+  void accept() {
     if (request_.keep) kept_.keep(request_, std::move(file_));
     responder_.reply(protocol::encodeReply(protocol::Empty{}));
   }
 
- private:
   void discard(const Error& error) {
-    removePack(root_, request_.service);
+    removePack(host_.root, request_.service);
     responder_.error(error);
   }
 
-  std::string root_;
+  Host& host_;
   KeptPacks& kept_;
   protocol::PackPutRequest request_;
   Fd file_;
   uint64_t offset_;
+  bool is_resumed_;
   Responder responder_;
+  std::optional<Worker> hasher_;
 };
 
 KeptRequest onHostFacts(const Parts& /*parts*/, const protocol::HostFactsRequest& request,
@@ -201,7 +223,7 @@ KeptRequest onPackPut(const Parts& parts, KeptPacks& kept, const protocol::PackP
   removeStalePacks(parts.host.root, parts.host.loop.clock().wall());
   auto file = openPack(parts.host.root, request);
   if (!file) return reject(responder, file.error());
-  return std::make_shared<PackUpload>(parts.host.root, kept, request, std::move(*file), responder);
+  return std::make_shared<PackUpload>(parts.host, kept, request, std::move(*file), responder);
 }
 
 KeptRequest onPackRead(const Parts& parts, KeptPacks& kept,
@@ -220,6 +242,7 @@ void addStagingRequests(Router& router, const Parts& parts) {
   router.add(parts, onReleaseRemove);
   router.add(parts, onLinkTest);
   const auto kept = std::make_shared<KeptPacks>(parts.host.loop);
+  addChainRequests(router, parts, kept);
   router.add<protocol::PackPutRequest>(
       [&parts, kept](const auto& request, const Responder& responder) {
         return onPackPut(parts, *kept, request, responder);

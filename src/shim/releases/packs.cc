@@ -59,7 +59,7 @@ Result<Fd> openPack(const std::string& root, const protocol::PackPutRequest& req
   for (const std::string& other : packPaths(root, request.service + "@"))
     if (other != path) CCTL_CHECK(removeTree(other));
   CCTL_CHECK(makeDirs(transfersDir(root), 0700));
-  CCTL_TRY(Fd fd, openFile(path, O_WRONLY | O_CREAT | O_NOFOLLOW, 0600));
+  CCTL_TRY(Fd fd, openFile(path, O_RDWR | O_CREAT | O_NOFOLLOW, 0600));
   if (::lseek(fd.get(), 0, SEEK_END) < 0) return failErrno(errno, path);
   return fd;
 }

@@ -153,6 +153,14 @@ class HostsTest(unittest.TestCase):
         c.run("restart", "web/0")
         self.assertEqual(version(), now)
 
+    def test_the_shim_is_compressed_for_a_host_with_gzip(self):
+        c = self.cluster(2)
+        c.bed.exec(2, "mount", "--bind", "/dev/null", "/usr/bin/gzip")
+        c.run("bootstrap")
+        with_gzip, without = (int((c.bed.live_root(host) / "sys/class/net/eth0/statistics/rx_bytes").read_text())
+                              for host in (1, 2))
+        self.assertLess(with_gzip, 0.6 * without)
+
     def test_a_full_disk_is_said_and_nothing_half_written_is_left(self):
         c = self.cluster(2, disk_size={2: "24M"})
         self.deployed(c, place="{hosts: [host1, host2]}")

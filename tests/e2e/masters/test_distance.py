@@ -15,6 +15,7 @@ class LeaderCopies(SharedCluster):
     def setUpClass(cls):
         super().setUpClass()
         cls.c.manifest("big", "service: big\n" + SLEEPER.replace("count: 2", "per_host: 1"))
+        cls.c.append("cluster.yaml", "transfers: direct\n")
         cls.c.run("serve", "--install")
 
     def deploy(self, version, step=0, action="interrupt", command=""):
@@ -80,6 +81,21 @@ class LeaderCopies(SharedCluster):
         Path(c.live_path(3, "services/patched/2/library")).write_bytes(b"damaged")
         Path(c.live_path(2, "services/patched/2/program")).write_bytes(b"damaged")
         traffic_of_push("3", {"program": program + os.urandom(400_000), "library": library})
+
+
+class ChainsWithMasters(SharedCluster):
+    HOSTS = 4
+
+    def test_the_leader_copies_to_a_host_that_its_chain_does_not_reach(self):
+        c = self.c
+        c.manifest("big", "service: big\nplace: {group: all, per_host: 1}\nrun: [sleep, 1d]\n")
+        c.run("serve", "--install")
+        c.bed.exec(4, "nft", "add table inet own; add chain inet own out { type filter hook output priority 0; }; "
+                   "add rule inet own out tcp dport 21000-29999 ct state new reject")
+        c.release("big", "1", {"payload": os.urandom(3 << 20)})
+        done = c.run("-v", "--bwlimit", "1M", "release", "push", "big", "1")
+        self.assertRegex(done.stderr, "host4.*copied by the leader")
+        self.assertIn("passed on by another host", done.stderr)
 
 
 class MovesThroughMaster(SharedCluster):

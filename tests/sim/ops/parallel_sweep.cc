@@ -68,7 +68,10 @@ std::vector<ParallelCommand> parallelCommands() {
   const auto drain_host = [](size_t parallel) {
     return drain({{.parallel = parallel}, HostName("host2")});
   };
-  return {{"apply", apply_all}, {"restart", restart_host}, {"drain", drain_host, 0}};
+  return {{"apply", apply_all},
+          {"apply", apply_all, 0},
+          {"restart", restart_host},
+          {"drain", drain_host, 0}};
 }
 
 // The services that the command itself is changing. A restart holds all locks from its start.

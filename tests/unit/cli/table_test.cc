@@ -67,6 +67,8 @@ TEST_CASE("transfer: the bar sums all hosts and shows the average rate") {
   meter.update("host2", 4 * kMiB, 24 * kMiB, start + Millis(1500));
   CHECK(meter.text(start + Millis(2000)) ==
         "[=====>              ] 12.0 MiB of 48.0 MiB, 6.0 MiB/s");
+  meter.update("host1", 20 * kMiB, 24 * kMiB, start);
+  CHECK(meter.text(start + Millis(2000)).ends_with("12.0 MiB/s, host2 at 16%"));
   for (const char* host : {"host1", "host2"}) meter.update(host, 25 * kMiB, 24 * kMiB, start);
   CHECK(meter.text(start + Millis(4000)) ==
         "[====================] 48.0 MiB of 48.0 MiB, 12.0 MiB/s");

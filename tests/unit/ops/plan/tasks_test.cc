@@ -3,6 +3,7 @@
 
 #include <doctest/doctest.h>
 
+#include "ops/engine/start_turns.h"
 #include "sim/ops/scenarios.h"
 
 namespace cctl::opsim {
@@ -76,6 +77,49 @@ TEST_CASE("tasks: a sync comes only before a successor, and a host's bound holds
   CHECK(next({kDone, kRunning, kRunning}, 1).first == kNone);
   tasks[1].changes_routes = true;
   CHECK(next({kDone, kUnsynced, kWaiting}, 1).first == kSync);
+}
+
+TEST_CASE("tasks: with caution, a delicate task runs alone, and any link keeps two in order") {
+  World world;
+  for (const char* service : {"a", "b", "c"}) world.putService(service, kOneHost);
+  world.putService("d", kOneHost, "connect: {b: {service: b, ordered: false}}\n");
+  std::vector<ops::Task> tasks;
+  for (const char* name : {"a", "b", "c", "d"}) tasks.push_back({{ServiceName(name)}});
+  tasks[0].is_delicate = true;
+  ops::relateTasks(*world.inventory(), {}, tasks);
+  CHECK(tasks[3].follows.empty());
+  ops::addCautiousConflicts(*world.inventory(), {}, tasks);
+  CHECK(tasks[2].follows == std::vector<size_t>{0});
+  CHECK(tasks[3].follows == std::vector<size_t>{0, 1});
+  CHECK(ops::mayOverlap(tasks));
+  CHECK_FALSE(ops::mayOverlap({tasks[0], tasks[1]}));
+}
+
+TEST_CASE("tasks: with caution, they overlap on a host only within its free memory") {
+  const HostName host("host1");
+  const std::vector<ops::Task> tasks(2, {.starts = {{host, 1}}, .memory = {{host, 600}}});
+  const auto next = [&](TaskState first, uint64_t bytes) {
+    const ops::FreeMemory free = {{host, bytes}};
+    return ops::decideNextTask(tasks, {first, TaskState::kWaiting}, {}, &free).kind;
+  };
+  CHECK(next(TaskState::kRunning, 1'200) == NextTask::Kind::kBegin);
+  CHECK(next(TaskState::kRunning, 1'199) == NextTask::Kind::kWait);
+  CHECK(next(TaskState::kDone, 0) == NextTask::Kind::kBegin);
+}
+
+TEST_CASE("start turns: only a service that starts alone on a host may exceed its bound") {
+  const auto start = [](const char* service, const char* host) {
+    return Placed{{ServiceName(service), 0}, HostName(host)};
+  };
+  const StartBounds bounds;
+  ops::StartTurns turns(bounds);
+  CHECK(turns.tryToBegin(start("a", "host1")));
+  CHECK(turns.tryToBegin(start("a", "host1")));
+  CHECK(turns.tryToBegin(start("b", "host2")));
+  turns.end(start("a", "host1"));
+  CHECK_FALSE(turns.tryToBegin(start("b", "host1")));
+  turns.end(start("a", "host1"));
+  CHECK(turns.tryToBegin(start("b", "host1")));
 }
 
 TEST_CASE("scale-out: more instances start together, unless something asks for batches") {
