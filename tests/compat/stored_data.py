@@ -511,14 +511,14 @@ def populate(c, release):
         withdraw_an_instance(c)
     if is_at_least(release, "0.11.0"):
         await_open_alert(c)
-    if is_at_least(release, "0.3.0"):  # or they would recover the killed deploy while the answers are collected
-        for master in c.instances("clusterctl-master").values():
-            c.bed.exec(int(master["host"].removeprefix("host")), "kill", "-STOP", str(master["pid"]))
 
     c.manifest("locked", "service: locked\nplace: {hosts: [host1]}\nrun: [bin/idle]\n"
                          "health: {ready: {notify: true}, start_timeout: 1h}\n")
     c.release("locked", "1", {"bin/idle": IDLE})
     deploy = c.start_slow_deploy("locked", "1")
+    if is_at_least(release, "0.3.0"):  # or they would recover the killed deploy while the answers are collected
+        for master in c.instances("clusterctl-master").values():
+            c.bed.exec(int(master["host"].removeprefix("host")), "kill", "-STOP", str(master["pid"]))
     deploy.kill()
     deploy.communicate()
 
