@@ -24,7 +24,8 @@ std::string nameFilesThatPin(Operation& operation, const DrainRequest& request,
   if (request.on_stuck == OnStuck::kRefuse || request.without_data || manifest.stateful ||
       !(keepsFiles(manifest) || mayHideState(manifest)))
     return "";
-  const Result<Snapshot> snapshot = observeService(operation, manifest.service, {where.host});
+  const Result<Snapshot> snapshot =
+      observeService(operation, manifest.service, std::vector{where.host});
   FileSurvey survey(operation);
   return snapshot ? nameLeavingFiles(survey, manifest, where, snapshot->generations()) : "";
 }

@@ -169,7 +169,7 @@ void BackupRun::waitForTurn(Millis delay) {
 }
 
 void BackupRun::stopIfPeersServe(const std::vector<Endpoint>& endpoints, WallTime waits_since) {
-  constexpr Millis kTryPeersEvery{2'000};
+  static constexpr Millis kTryPeersEvery{2'000};
   waits_since_ = waits_since;
   peers_ = std::make_unique<PeerCount>(platform_.loop, spec_, endpoints, [this](int serving) {
     if (outcome_) return;
