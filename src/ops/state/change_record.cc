@@ -1,9 +1,6 @@
 #include "ops/state/change_record.h"
 
 #include <array>
-#include <stdexcept>
-
-#include "ops/state/change_fields.h"
 
 namespace cctl::ops {
 namespace {
@@ -48,14 +45,6 @@ ChangeEnd ChangeEnd::of(const std::optional<Error>& error) {
 
 std::string ChangeRecord::actor() const {
   return identity.text() + (ssh_login.empty() ? "" : " via SSH as " + ssh_login);
-}
-
-Json encodeChange(const ChangeRecord& change) { return fieldsJson(change); }
-
-ChangeRecord decodeChange(const Json& json) {
-  Result<ChangeRecord> change = protocol::decodeFields<ChangeRecord>(json);
-  if (!change) throw std::invalid_argument(change.error().message);
-  return std::move(*change);
 }
 
 }  // namespace cctl::ops

@@ -5,6 +5,7 @@
 
 #include "base/digest.h"
 #include "base/stored_format.h"
+#include "ops/state/change_fields.h"
 #include "ops/state/read_sets.h"
 #include "registry/register_snapshot.h"
 
@@ -47,7 +48,7 @@ JsonText encodeHead(const Head& head) {
 
 // All that the digest covers.
 Json coveredJson(const HistoryEntry& entry) {
-  Json json = encodeChange(entry.change);
+  Json json = fieldsJson(entry.change);
   json["format"] = kHistoryFormat;
   json["number"] = entry.number;
   json["service"] = entry.service.str();
@@ -66,7 +67,9 @@ HistoryEntry entryFrom(const Json& json) {
   HistoryEntry entry;
   entry.number = json.at("number");
   entry.service = ServiceName(json.at("service").get<std::string>());
-  entry.change = decodeChange(json);
+  const Result<ChangeRecord> change = protocol::decodeFields<ChangeRecord>(json);
+  if (!change) throw std::invalid_argument(change.error().message);
+  entry.change = *change;
   entry.ended = parseTime(json.at("ended").get<std::string>()).value_or(WallTime{});
   const auto ending = endingFromName(json.at("outcome").get<std::string>());
   if (!ending) throw std::invalid_argument("unknown outcome");
