@@ -150,8 +150,8 @@ Result<std::vector<HostName>> drainedHosts(Context& context,
 
 // With several hosts, the JSON result is {hosts: [each result]}. It goes on after a host that has
 // only some failed instances.
-Result<int> forEachHost(Context& context, const std::vector<HostName>& hosts,
-                        const std::function<Result<int>(size_t)>& run) {
+Result<int> runOnEachHost(Context& context, const std::vector<HostName>& hosts,
+                          const std::function<Result<int>(size_t)>& run) {
   if (hosts.size() == 1) return run(0);
   Json results = Json::array();
   context.collectResults([&](const Json& result) { results.push_back(result); });
@@ -293,7 +293,7 @@ Result<int> runDrain(Context& context, const DrainOptions& options) {
   CCTL_TRY(ops::Operation * operation, context.operation());
   CCTL_CHECK(setRunWait(*operation, options.run_wait));
   request.leaving = {hosts.begin(), hosts.end()};
-  return forEachHost(context, hosts, [&](size_t i) {
+  return runOnEachHost(context, hosts, [&](size_t i) {
     request.host = hosts[i];
     return drainHost(context, request);
   });
@@ -409,7 +409,7 @@ Result<int> runUndrain(Context& context, const std::vector<std::string>& names,
   CCTL_TRY(const std::vector<HostName> hosts, drainedHosts(context, names));
   CCTL_TRY(request.lock_wait, context.lockWait());
   request.dry_run = context.globals().dry_run;
-  return forEachHost(context, hosts, [&](size_t i) {
+  return runOnEachHost(context, hosts, [&](size_t i) {
     request.host = hosts[i];
     request.later.assign(hosts.begin() + static_cast<std::ptrdiff_t>(i) + 1, hosts.end());
     return undrainHost(context, request);

@@ -33,6 +33,27 @@ std::string_view whyInstanceStays(const Snapshot& snapshot, const Placed& placed
   return standingOf(snapshot, placed).serves() ? "" : "it does not serve";
 }
 
+// A dry run installs no shim, so it cannot ask a new host for its size.
+void assumeSizes(const Operation& operation, Occupancy& occupancy) {
+  std::vector<HostSize> sizes;
+  std::vector<HostName> unknown;
+  for (const HostName& host : allHosts(operation.inventory())) {
+    const HostCondition& state = occupancy.conditionOf(host);
+    if (state.size.memory > 0)
+      sizes.push_back(state.size);
+    else if (!state.is_down && !state.is_silent && !state.is_drained)
+      unknown.push_back(host);
+  }
+  if (sizes.empty()) return;
+  std::ranges::sort(sizes, {}, &HostSize::memory);
+  const HostSize median = sizes[sizes.size() / 2];
+  for (const HostName& host : unknown) {
+    occupancy.conditionOf(host).size = {median.memory, median.cpus};
+    operation.warnOnce(host.str(), fmt::format("has no shim yet, so this assumes {} of memory",
+                                               humanSize(median.memory)));
+  }
+}
+
 class Rebalancing {
  public:
   Rebalancing(Operation& operation, const RebalanceRequest& request)
@@ -86,6 +107,7 @@ class Rebalancing {
     Occupancy occupancy = occupancyOf(footprintsOf(*deployed), placementsOf(all_), drained);
     CCTL_CHECK(markUnreachable(operation_, occupancy));
     measureHosts(operation_, allHosts(inventory), occupancy);
+    if (request_.dry_run) assumeSizes(operation_, occupancy);
     std::vector<MovableService> movable;
     for (const auto& [service, manifest] : *deployed) {
       if (!all_.contains(service) || isMasterService(inventory, service) ||

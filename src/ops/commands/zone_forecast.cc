@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <ranges>
+#include <utility>
 
 #include "model/place/zone_losses.h"
 #include "ops/placement/host_sizes.h"
