@@ -48,8 +48,7 @@ class Shaped:
         self.settings = hosts.directory / "inventory/cluster.yaml"
 
     def shape(self, host: int, rate: int) -> None:
-        self.bed.exec(host, "tc", "qdisc", "replace", "dev", "eth0", "root", "tbf", "rate", f"{rate}bit", "burst", "32kb",
-                      "latency", "200ms")
+        self.bed.exec(host, *f"tc qdisc replace dev eth0 root tbf rate {rate}bit burst 32kb latency 200ms".split())
 
     def shape_all(self) -> None:
         for host in self.numbers:
@@ -85,7 +84,7 @@ class Shaped:
         service = f"s{self.releases}"
         source = self.hosts.directory / "sources" / service
         source.mkdir(parents=True)
-        keys = f"image: {service}\n" if is_image else "run: [sleep, 1d]\nuser: nobody\n"
+        keys = f"image: {service}\nuser: auto\n" if is_image else "run: [sleep, 1d]\nuser: nobody\n"
         (self.hosts.directory / f"inventory/services/{service}.yaml").write_text(
             f"service: {service}\nplace: {{group: all, per_host: 1}}\nupgrade: {{observe: 0s}}\n{keys}")
         if is_image:
@@ -106,7 +105,8 @@ class Shaped:
 
     def watch(self, service: str, command: Command, failing: int = 0, **environment: str) -> Push:
         """With a `failing` host, it interrupts the command once all others have the release."""
-        places = {host: Path(self.bed.live_root(host), "opt/clusterctl/services", service, "1") for host in self.numbers}
+        places = {host: Path(self.bed.live_root(host), "opt/clusterctl/services", service, "1")
+                  for host in self.numbers}
         before, began = self.sent(), time.monotonic()
         seconds: dict[int, float] = {}
         log = self.hosts.directory / "push.log"
@@ -142,7 +142,8 @@ class Shaped:
     def bare_upload(self) -> float:
         payload = self.hosts.directory / "noise"
         payload.write_bytes(self.random.randbytes(self.size))
-        return self.hosts.measure(["sh", "-c", f"ssh -F {self.hosts.ssh_config} host1 'cat >/dev/null' <{payload}"]).wall
+        upload = f"ssh -F {self.hosts.ssh_config} host1 'cat >/dev/null' <{payload}"
+        return self.hosts.measure(["sh", "-c", upload]).wall
 
 
 def busiest(fleet: Shaped, name: str, service: str, push: Push) -> Figure:
@@ -162,8 +163,8 @@ def to_all(fleet: Shaped, name: str, one: float, is_image: bool = False) -> list
 def with_one_bad_host(fleet: Shaped, one: float) -> list[Figure]:
     def others(name: str, bad: int) -> Figure:
         push = fleet.push(fleet.add(), failing=bad)
-        return against(f"the others, host{bad} {name}", max(push.seconds[host] for host in fleet.numbers if host != bad),
-                       one, 2, "one host")
+        latest = max(push.seconds[host] for host in fleet.numbers if host != bad)
+        return against(f"the others, host{bad} {name}", latest, one, 2, "one host")
 
     rows = []
     for bad in 1, fleet.random.choice(fleet.numbers[1:-2]):
@@ -205,7 +206,8 @@ def into_zones(fleet: Shaped) -> Figure:
     with contextlib.ExitStack() as counters:
         zones = [[host for host in fleet.numbers if host % ZONES == zone] for zone in range(ZONES)]
         for zone in zones:
-            counters.enter_context(fleet.rules(zone, f"ip saddr != {{ {', '.join(map(fleet.bed.addr, zone))} }} counter"))
+            own = ", ".join(map(fleet.bed.addr, zone))
+            counters.enter_context(fleet.rules(zone, f"ip saddr != {{ {own} }} counter"))
         fleet.push(service)
         for zone in zones:
             listed = "".join(fleet.bed.exec(host, "nft", "list", "table", "inet", "bench").stdout for host in zone)

@@ -10,11 +10,10 @@ namespace cctl::ssh {
 namespace {
 
 Result<std::string> gzipped(std::string_view bytes) {
-  constexpr int kLevel = 5;  // takes two thirds of the default's time, for 1% more bytes
   constexpr int kGzipWindow = MAX_WBITS + 16;
   z_stream stream{};
-  if (deflateInit2(&stream, kLevel, Z_DEFLATED, kGzipWindow, MAX_MEM_LEVEL, Z_DEFAULT_STRATEGY) !=
-      Z_OK)
+  if (deflateInit2(&stream, Z_DEFAULT_COMPRESSION, Z_DEFLATED, kGzipWindow, MAX_MEM_LEVEL,
+                   Z_DEFAULT_STRATEGY) != Z_OK)
     return fail(Code::kError, "no memory to compress the shim");
   std::string packed(deflateBound(&stream, bytes.size()), '\0');
   stream.next_in = reinterpret_cast<Bytef*>(const_cast<char*>(bytes.data()));

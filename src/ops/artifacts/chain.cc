@@ -4,10 +4,10 @@
 #include <map>
 #include <optional>
 #include <string>
+#include <utility>
 
 #include "base/file.h"
 #include "model/core/public_address.h"
-#include "ops/artifacts/chain_run.h"
 #include "ops/artifacts/leader_copy.h"
 
 namespace cctl::ops {

@@ -10,19 +10,11 @@
 //    which finds nothing left to send, has the pack's SHA-256 checked, and installs it.
 #pragma once
 
-#include <functional>
 #include <vector>
 
-#include "ops/artifacts/push.h"
+#include "ops/artifacts/chain_run.h"
 
 namespace cctl::ops {
-
-struct ChainStaging {
-  // Fails if the host cannot run the release.
-  std::function<Result<protocol::OfferReply>(HostConnection&)> offer;
-  std::function<Result<PushOutcome>(HostConnection&, Relay, const ChainedPush&)> install;
-  bool has_sequel = false;  // further hosts may get the release soon, so one host keeps its pack
-};
 
 // Calls `install` for some of the hosts, and updates `holder`. It cannot fail: the
 // caller brings the release to the others. It does nothing if a chain would save less than 2 MiB.

@@ -3,12 +3,13 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <string>
 #include <vector>
 
-#include "ops/artifacts/chain.h"
 #include "ops/artifacts/chain_order.h"
+#include "ops/artifacts/push.h"
 
 namespace cctl::ops {
 
@@ -21,6 +22,13 @@ struct ChainMember {
   HostConnection* host = nullptr;
   ServiceName service;  // under which it stores the pack
   ChainHost place;
+};
+
+struct ChainStaging {
+  // Fails if the host cannot run the release.
+  std::function<Result<protocol::OfferReply>(HostConnection&)> offer;
+  std::function<Result<PushOutcome>(HostConnection&, Relay, const ChainedPush&)> install;
+  bool has_sequel = false;  // further hosts may get the release soon, so one host keeps its pack
 };
 
 struct ChainSetting {
