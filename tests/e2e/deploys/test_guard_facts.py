@@ -15,8 +15,8 @@ PASSWORD = "Kq7-vT93xw-Lm25"
 class Services:
     def service(self, name, **keys):
         self.c.write("password", PASSWORD)
-        self.c.manifest(name, json.dumps({"service": name, "release": "none", "place": {"hosts": ["host1"]}, "run": IDLE,
-                                          "upgrade": {"observe": "0s", "drain": "0s"}, **keys}))
+        self.c.manifest(name, json.dumps({"service": name, "release": "none", "place": {"hosts": ["host1"]},
+                                          "run": IDLE, "upgrade": {"observe": "0s", "drain": "0s"}, **keys}))
 
 
 class NewValues(Services, Scenarios):
@@ -42,7 +42,8 @@ class NewValues(Services, Scenarios):
             self.c.run("deploy", "web", check=code)
 
     def test_mistaken_input_names_its_cause(self):
-        for keys, advice in (("limits: {cpus: 0-3,8}", "quote a value with commas"), ("health: {ready: Off}", "write off"),
+        for keys, advice in (("limits: {cpus: 0-3,8}", "quote a value with commas"),
+                             ("health: {ready: Off}", "write off"),
                              ("limits: {core: infinity}", "write unlimited"), ('env: {A: "a\\_b"}', "u00A0")):
             self.c.manifest("web", f"service: web\nplace: {{hosts: [host1]}}\nrun: [bin/run]\n{keys}\n")
             self.assertIn(advice, self.c.run("validate", check=65).stderr)
@@ -120,8 +121,9 @@ class OneHost(Services, SharedCluster):
     def test_run_fails_only_if_a_stream_has_lost_bytes(self):
         self.service("db", secrets={"key": {"file": "password"}}, env={"KEY": "{{secret.key}}"})
         self.c.run("deploy", "db")
-        for script, code in {"RUN printenv KEY | gzip >dump": 2, "RUN printenv KEY >dump": 2, "RUN echo rows | gzip >dump": 0,
-                             "RUN printenv KEY >log 2>&1": 0, "RUN printenv KEY >>log": 0, "CI=true RUN printenv KEY | cat": 0,
+        for script, code in {"RUN printenv KEY | gzip >dump": 2, "RUN printenv KEY >dump": 2,
+                             "RUN echo rows | gzip >dump": 0, "RUN printenv KEY >log 2>&1": 0,
+                             "RUN printenv KEY >>log": 0, "CI=true RUN printenv KEY | cat": 0,
                              "echo rows | RUN cat": 2, "echo rows | RUN true": 0, "true | RUN cat": 0}.items():
             with self.subTest(script):
                 self.assertEqual(self.shell(script).returncode, code)

@@ -33,7 +33,8 @@ class Wrappers(OneHost):
     def test_a_server_in_another_session_is_ready_counted_and_stopped(self):
         for service, start in {"child": "setsid --fork --wait $inner",
                                "orphan": "setsid --fork $inner; exec sleep 1000",
-                               "unmarked": "setsid --fork --wait prlimit --locks=unlimited env -i PORT=$PORT $inner"}.items():
+                               "unmarked": "setsid --fork --wait prlimit --locks=unlimited "
+                                           "env -i PORT=$PORT $inner"}.items():
             with self.subTest(service):
                 done = self.deploy(service, start, SERVER, "ports: {main: auto}\nhealth: {start_timeout: 60s}\n")
                 self.assertNotIn("none of its own processes", done.stderr + done.stdout)
