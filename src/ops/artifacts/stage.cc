@@ -6,6 +6,7 @@
 #include <optional>
 
 #include "base/digest.h"
+#include "base/text.h"
 #include "model/config/master_service.h"
 #include "model/place/placement.h"
 #include "ops/artifacts/chain.h"

@@ -4,16 +4,17 @@ import itertools
 import re
 import unittest
 
-from simulated import Scenarios
+from simulated import SimulatedFaults
 
 
-class DefaultOrder(Scenarios):
+class DefaultOrder(SimulatedFaults):
     def edited(self, **special):
         """Deploys the services s1 to s4, and then edits them all. `special` has the arguments of some manifests."""
         self.services = [f"s{number}" for number in range(1, 5)]
         for service in self.services:
             self.deployed(service, **special.get(service, {}))
             self.c.append(f"services/{service}.yaml", "env: {LEVEL: two}\n")
+        self.c.bed.ask("use-lanes")  # simulated threads otherwise run one after another
 
     def overlaps(self, *options):
         """The pairs of services whose lines about instances are interleaved."""
