@@ -24,12 +24,12 @@ namespace cctl::ops {
 namespace {
 
 std::string installedText(const ReleaseInfo& info, const PushOutcome& pushed) {
-  std::string text =
-      fmt::format("{} {} installed, {} sent", info.service, info.version, humanSize(pushed.sent));
   if (pushed.passed > 0)
-    text = fmt::format("{} {} installed, {}{} passed on by another host", info.service,
+    return fmt::format("{} {} installed, {}{} passed on by another host", info.service,
                        info.version, pushed.sent > 0 ? humanSize(pushed.sent) + " sent and " : "",
                        humanSize(pushed.passed));
+  std::string text =
+      fmt::format("{} {} installed, {} sent", info.service, info.version, humanSize(pushed.sent));
   if (pushed.encoding == Encoding::kPatch) text += " as a patch";
   if (pushed.encoding == Encoding::kCompressed) text += " compressed";
   if (pushed.resumed > 0) text += fmt::format(", resumed after {}", humanSize(pushed.resumed));

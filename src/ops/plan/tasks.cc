@@ -71,6 +71,16 @@ bool fitsMemory(const Task& task, const FreeMemory& used, const FreeMemory& free
   });
 }
 
+// A delicate task keeps its place in the order. That is no conflict, and so needs no sync.
+bool awaitsDelicate(const std::vector<Task>& tasks, const std::vector<TaskState>& states,
+                    size_t index) {
+  for (size_t earlier = 0; earlier < index; ++earlier)
+    if (states[earlier] <= TaskState::kRunning &&
+        (tasks[earlier].is_delicate || tasks[index].is_delicate))
+      return true;
+  return false;
+}
+
 }  // namespace
 
 void Task::claimPort(const HostName& host, int port) {
@@ -134,15 +144,16 @@ void addCautiousConflicts(const Inventory& inventory, const ServiceMap& deployed
     const auto neighbors = withNeighbors(linked, {task.services.begin(), task.services.end()});
     for (size_t earlier = 0; earlier < i; ++earlier)
       if (!std::ranges::contains(task.follows, earlier) &&
-          (task.is_delicate || tasks[earlier].is_delicate ||
-           haveCommon(tasks[earlier].services, neighbors)))
+          haveCommon(tasks[earlier].services, neighbors))
         task.follows.push_back(earlier);
   }
 }
 
 bool mayOverlap(const std::vector<Task>& tasks) {
   for (size_t i = 1; i < tasks.size(); ++i)
-    if (!std::ranges::contains(tasks[i].follows, i - 1)) return true;
+    if (!tasks[i].is_delicate && !tasks[i - 1].is_delicate &&
+        !std::ranges::contains(tasks[i].follows, i - 1))
+      return true;
   return false;
 }
 
@@ -165,7 +176,7 @@ NextTask decideNextTask(const std::vector<Task>& tasks, const std::vector<TaskSt
     };
     if (states[i] != TaskState::kWaiting || follows_any(TaskState::kWaiting) ||
         follows_any(TaskState::kRunning) ||
-        !(free != nullptr ? fitsMemory(tasks[i], used, *free)
+        !(free != nullptr ? fitsMemory(tasks[i], used, *free) && !awaitsDelicate(tasks, states, i)
                           : fitsBounds(tasks[i], starting, bounds)))
       continue;
     return {follows_any(TaskState::kUnsynced) ? NextTask::Kind::kSync : NextTask::Kind::kBegin, i};

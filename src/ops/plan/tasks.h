@@ -69,8 +69,9 @@ struct NextTask {
 };
 
 // What an idle worker does. A task renders from the endpoints and routes of those that it follows,
-// so they are synced first. One task may exceed the bounds while no other runs. With `free`, memory
-// is the bound, and the starts take their turns later (engine/start_turns.h).
+// so they are synced first. One task may exceed the bounds while no other runs. With `free`, the
+// command is cautious: memory is the bound, and the starts take their turns later
+// (engine/start_turns.h).
 NextTask decideNextTask(const std::vector<Task>& tasks, const std::vector<TaskState>& states,
                         const StartBounds& bounds, const FreeMemory* free = nullptr);
 

@@ -89,8 +89,15 @@ TEST_CASE("tasks: with caution, a delicate task runs alone, and any link keeps t
   ops::relateTasks(*world.inventory(), {}, tasks);
   CHECK(tasks[3].follows.empty());
   ops::addCautiousConflicts(*world.inventory(), {}, tasks);
-  CHECK(tasks[2].follows == std::vector<size_t>{0});
-  CHECK(tasks[3].follows == std::vector<size_t>{0, 1});
+  CHECK(tasks[3].follows == std::vector<size_t>{1});
+  const auto after = [&](TaskState first) {
+    const ops::FreeMemory free;
+    std::vector states(tasks.size(), TaskState::kWaiting);
+    states[0] = first;
+    return ops::decideNextTask(tasks, states, {}, &free).kind;
+  };
+  CHECK(after(TaskState::kRunning) == NextTask::Kind::kWait);
+  CHECK(after(TaskState::kUnsynced) == NextTask::Kind::kBegin);
   CHECK(ops::mayOverlap(tasks));
   CHECK_FALSE(ops::mayOverlap({tasks[0], tasks[1]}));
 }
