@@ -112,8 +112,8 @@ const STEPS = {
     await dialog.getByRole("option", { name: "host2" }).waitFor({ state: "attached" });
     assert.deepEqual((await dialog.getByRole("option").allInnerTexts()).slice(1), ["host1", "host2"]);
     await open("hosts?q=pool+");
-    await appears("host2", card("All hosts"));
-    assert.doesNotMatch(await card("All hosts").innerText(), /host3/);
+    await appears("host2", card("Matching hosts"));
+    assert.doesNotMatch(await card("Matching hosts").innerText(), /host3/);
   },
 
   async "restart after a colleague's rollout"() {

@@ -32,7 +32,7 @@ class AccessTest(SharedCluster):
         super().setUpClass()
         for service in "search-api", "billing", "hardened":
             cls.describe(service, user="root" if service == "hardened" else "nobody")
-        cls.c.run("apply", "--yes")
+            cls.c.run("deploy", service)
         cls.master = cls.enterClassContext(Master(cls.c))
         cls.master.await_leader()
 

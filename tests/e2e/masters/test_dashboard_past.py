@@ -83,16 +83,18 @@ class CrashLoopTest(InstancePastTest):
 
 
 class MovedInstanceTest(InstancePastTest):
+    HOSTS = 4
+
     def test_crashes_logs_and_charts_follow_a_failover_and_a_move(self):
         c = self.c
-        self.deploy_web(place={"group": "all", "count": 1}, failover=True)
+        self.deploy_web(place={"group": "all", "count": 2}, failover=True)
         first = self.host_of("web/0")
         number = int(first.removeprefix("host"))
         now = int(time.time()) // 300
         store_points(c, number, f"instance@web@{hashlib.sha256(b'0').hexdigest()[:16]}@1", range(now - 2015, now - 1))
         c.bed.exec(number, "touch /etc/crash")
         wait_for(lambda: "failed over" in self.master.log(), seconds=240, what="the failover")
-        [third] = {"host1", "host2", "host3"} - {first, self.host_of("web/0")}
+        [third] = {"host1", "host2", "host3", "host4"} - {first, self.host_of("web/0"), self.host_of("web/1")}
         c.run("--lock-wait", "2m", "migrate", "web/0", "--to", third, "--yes")
         self.follow(self.token, "show the newest crash, and a command that fetches its core",
                     "have one row for the failover", "find the lines of every host, without the secret",
@@ -138,7 +140,7 @@ class ConfirmedActionTest(PastCase):
 @needs_node
 class DeadHostTest(PastCase):
     def test_a_drain_of_a_dead_host_can_keep_its_data(self):
-        self.describe("notes", place={"hosts": ["host2", "host3"], "count": 1}, stateful=True, release="none",
+        self.describe("notes", place={"group": "pool", "count": 1}, stateful=True, release="none",
                       run=["/bin/sleep", "9999"])
         self.c.run("deploy", "notes")
         for edit in "12":
@@ -172,12 +174,14 @@ class ThreeMastersTest(PastCase):
         for version in "12":
             c.release("shop", version, {"bin/run": f"#!/bin/sh\nexec sleep 999{version}\n"})
             c.run("deploy", "shop", version)
-        c.bed.exec(2, "touch /etc/primary")
+        c.bed.exec(2, "install -D -m 644 /dev/null /opt/roles/primary")
         self.describe("db", place={"group": "pool", "per_host": 1}, stateful=True, release="none",
-                      run=["/bin/sleep", "9999"], primary={"exec": ["/usr/bin/test", "-e", "/etc/primary"]})
+                      run=["/usr/bin/python3", "-m", "http.server", "--directory", "/opt/roles", "{{port.main}}"],
+                      ports={"main": "auto"}, primary={"http": "main:/primary"},
+                      health={"ready": {"tcp": "main"}, "start_timeout": "5m"})
         c.run("deploy", "db")
         token = self.add_token("pager", "oncall")
-        installed = c.json("serve", "--install")
+        installed = json.loads(c.run("-o", "json", "serve", "--install", timeout=900).stdout)
         self.assertEqual(len(installed["masters"]), 3)
         leader = wait_for(lambda: c.json("registry", "show", "leader")["value"]["name"], what="a leader")
         self.url = f"http://{c.bed.addr(int(leader.removeprefix('host')) % 3 + 1)}:8470"

@@ -170,7 +170,7 @@ class Deploy(ThroughMaster):
             self.assert_nothing_left("guarded", "9")
 
     def test_bad_limits_create_no_token(self):
-        for options, code in (("--role deploy", 64), ("--service web", 64), ("--allow-privileged", 64),
+        for options, code in (("--role deploy", 64), ("--service !web", 64), ("--allow-privileged", 64),
                               ("--expires 30", 64), ("--role deploy --service shop-front", 64),
                               ("--role deploy --service nope", 65)):
             self.c.run("token", "add", "bad", *options.split(), check=code)

@@ -258,16 +258,21 @@ class PastTest(FailureCase):
         self.assertRegex(found, rf"^(report/0@{source}: \S+ O (before|order-4711 .*|after)\n){{3}}$")
         master = self.master()
         searched = master.get("logs", service="report", grep="order-4711")
-        self.assertEqual([line["text"] for line in searched["lines"]], [f"order-4711 failed on {target} with (secret)"])
-        self.assertIn(f"has earlier output on {source}", searched["warnings"][0])
+        self.assertEqual([line["text"] for line in searched["lines"]],
+                         [f"order-4711 failed on {host} with (secret)" for host in (source, target)])
         self.script("plain", "echo no-secret; exec sleep 9999", {"place": {"hosts": ["host1"]}})
         wait_for(lambda: self.c.run("logs", "plain").stdout, what="the line")
         self.c.run("retire", "plain", "--yes")
         wait_for(lambda: "plain" in [one["service"] for one in master.get("services")["services"]], what="the manifest")
         self.assertEqual([line["text"] for line in master.get("logs", service="plain")["lines"]], ["no-secret"])
+
+        # The hosts no longer store its secret, so they cannot mask it.
+        self.c.run("--lock-wait", "1m", "retire", "report", "--yes")
+        searched = master.get("logs", service="report", grep="order-4711")
+        self.assertEqual(searched["lines"], [])
+        self.assertIn(f"has earlier output on {source}", searched["warnings"][0])
         master.close()
 
-        self.c.run("retire", "report", "--yes")
         Path(self.c.inventory, "services/report.yaml").unlink()
         self.assertEqual(self.c.run("logs", "report").stdout.count("order-4711"), 2)
         self.assertNotIn("revision", self.c.run("events").stdout)
