@@ -12,9 +12,9 @@ struct DeployRequest : RolloutOptions {
   ServiceName service{};  // or application
   Version version{};
   ReleaseSources sources{};
-  JobCheckout job{};          // in a master
-  bool interrupts = false;    // a rollback ends the running rollout
-  bool spares_apply = false;  // but not that of an `apply`
+  JobCheckout job{};               // in a master
+  bool interrupts = false;         // a rollback ends the running rollout
+  bool spares_apply = false;       // but not that of an `apply`
   bool refuses_privilege = false;  // that a rollback would bring back; set for most tokens
 };
 // It contacts no host if the local store has the release.

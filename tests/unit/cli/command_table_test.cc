@@ -62,7 +62,7 @@ TEST_CASE("commands: a new row is refused for every token until it names a role"
     for (const ops::TokenRole role :
          {ops::TokenRole::kRead, ops::TokenRole::kDeploy, ops::TokenRole::kOperate}) {
       serve::Principal token{"token", role};
-      token.limits.services = {"web"};
+      if (role == ops::TokenRole::kDeploy) token.limits.services = {"web"};
       const serve::Demand demand = serve::demandOfCommand({&row, {parseTarget("web").value()}});
       if (!serve::refusalOfDemand(token, demand, inventory)) roles.push_back(role);
     }

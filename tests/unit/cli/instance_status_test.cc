@@ -13,6 +13,7 @@ TEST_CASE("an instance that a rollout still observes gets no advice to publish i
   status.current = status.wanted = true;
   ops::Desired desired;
   desired.version = "2";
+  desired.spec_digest = status.spec_digest = "spec";
   desired.placement[0] = "host1";
   const ServiceEndpoints none;
   const auto note = [&] { return instanceNote(status, HostName("host1"), {&desired, &none}); };
@@ -20,6 +21,7 @@ TEST_CASE("an instance that a rollout still observes gets no advice to publish i
   desired.version = "1";
   desired.rolling_to = "2";
   CHECK_FALSE(note().contains("clusterctl sync"));
+  CHECK(note().contains("gets clients once its rollout has observed it"));
 }
 
 TEST_CASE("the note of a scheduled job has its last and next run") {
