@@ -73,8 +73,9 @@ def packs(hosts: Cluster, _quick: bool) -> list[figures.Figure]:
     costs = {}
     for service, limit in ("fast", ()), ("slow", ("--bwlimit", "10M")):
         for index, build in enumerate(builds):
-            hosts.add_release(service, str(index), build)
-            costs[service] = hosts.measure(hosts.clusterctl(*limit, "release", "push", service, str(index)))
+            version = f"{service}{index}"  # hosts would share a release that both services have
+            hosts.add_release(service, version, build)
+            costs[service] = hosts.measure(hosts.clusterctl(*limit, "release", "push", service, version))
     patch_row = against("the client's CPU for a patch on a fast link", costs["fast"].cpu, costs["slow"].cpu, 0.25,
                         "a slow link")
     patch_row.notes = [f"{costs['fast'].bytes / MB:.1f} MB against {costs['slow'].bytes / MB:.1f} MB"]
