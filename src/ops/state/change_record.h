@@ -61,8 +61,4 @@ struct ChangeEnd {
   static ChangeEnd of(const std::optional<Error>& error);
 };
 
-// For the history, whose digests also cover unknown fields. Decoding throws std::invalid_argument.
-Json encodeChange(const ChangeRecord& change);
-ChangeRecord decodeChange(const Json& json);
-
 }  // namespace cctl::ops
