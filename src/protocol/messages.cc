@@ -440,8 +440,6 @@ CCTL_DESCRIBE(ShutdownRequest) {
 }
 CCTL_DESCRIBE(Empty) {}
 
-#undef CCTL_FIELDS
-
 }  // namespace cctl::protocol
 
 // After every describe(), so that each is found when these are instantiated.

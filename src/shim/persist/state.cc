@@ -56,7 +56,6 @@ CCTL_DESCRIBE(StateData) {
   v("boot_id", m.boot_id), v("tokens", m.tokens), v.maybe("alerts_settled", m.alerts_settled);
   v("instances", m.instances), v.maybe("watched", m.watched);
 }
-#undef CCTL_FIELDS
 
 std::string encodeState(const StateData& state) { return protocol::encodeFields(state); }
 Result<StateData> decodeState(const Json& json) { return protocol::decodeFields<StateData>(json); }
