@@ -447,7 +447,6 @@ CCTL_DESCRIBE(ShutdownRequest) {
 }
 CCTL_DESCRIBE(Empty) {}
 
-
 }  // namespace cctl::protocol
 
 // After every describe(), so that each is found when these are instantiated.
