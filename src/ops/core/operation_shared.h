@@ -81,6 +81,7 @@ struct KnownSizes {
 
 struct HostAnswers;
 class RecentReads;
+class StartTurns;
 
 struct OperationShared {
   HostPool& fleet;
@@ -95,6 +96,8 @@ struct OperationShared {
   std::function<bool(const std::string& question)> confirm_sign_off{};
   // In a master: called once a transaction has its locks. An error ends it before any change.
   std::function<Result<void>()> on_locked{};
+  // In a master: the token that has interrupted the command, or "".
+  std::function<std::string()> interrupted_by{};
   bool allows_overcommit = false;    // it may exceed a host's memory with a `limits.reserve`
   bool vacates_hosts = false;        // it moves or drains, and so waits longer for the run of a job
   std::optional<Millis> run_wait{};  // the operator's limit for that wait
@@ -107,6 +110,7 @@ struct OperationShared {
   std::shared_ptr<UncleanStops> unclean_stops = std::make_shared<UncleanStops>();
   const HostAnswers* answers = nullptr;  // set only in the operation of a CommandSnapshot
   RecentReads* recent = nullptr;         // set only in one of a command's several tasks
+  StartTurns* start_turns = nullptr;     // set only while those share the bounds of hosts
 };
 
 // What a copy notes for itself. takeFindings() brings it back.
