@@ -49,7 +49,8 @@ std::string jobText(const protocol::JobStatus& job) {
     text = fmt::format("last run at {} {}", timeText(job.last_run->started),
                        job.last_run->succeeded ? "succeeded" : "FAILED: " + job.last_run->result);
   if (job.failed_attempts > 0)
-    text += fmt::format("; {} of this run failed", counted(job.failed_attempts, "attempt"));
+    text += fmt::format("; {} of this run failed",
+                        counted(static_cast<size_t>(job.failed_attempts), "attempt"));
   if (job.running_since) return text + "; running since " + timeText(*job.running_since);
   return job.next_run ? text + "; next run at " + timeText(*job.next_run) : text;
 }

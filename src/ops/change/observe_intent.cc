@@ -19,6 +19,7 @@
 #include "ops/placement/host_sizes.h"
 #include "ops/placement/scaling.h"
 #include "ops/plan/desired_edits.h"
+#include "ops/plan/ownership.h"
 #include "ops/plan/targets.h"
 #include "ops/plan/unfit_hosts.h"
 #include "ops/rendering/deployed.h"
