@@ -8,7 +8,6 @@
 #include "ops/artifacts/stage.h"
 #include "ops/backup/backups.h"
 #include "ops/change/default_user.h"
-#include "ops/change/deployed_keys.h"
 #include "ops/change/doubtful_values.h"
 #include "ops/change/first_deploy.h"
 #include "ops/change/image_user.h"
@@ -31,6 +30,7 @@
 #include "ops/plan/endpoint_health.h"
 #include "ops/ports/reachability.h"
 #include "ops/queries/past_clients.h"
+#include "ops/rendering/deployed_keys.h"
 #include "ops/rendering/unrecorded_version.h"
 #include "ops/serving_checks/peers.h"
 #include "ops/state/read_sets.h"
@@ -136,7 +136,8 @@ Result<void> observeOrigin(Operation& operation, const Wanted& all, const Wanted
                                  .procfileOf(desired.version);
   if (wanted.yields_to_colleagues &&
       (!wanted.names_version || !seen.other_changes || !seen.other_changes->empty()))
-    seen.undone = findUndoneChanges(operation, wanted).value_or(ChangesOfOthers());
+    seen.undone =
+        findUndoneChanges(operation, *wanted.inventory, wanted.service).value_or(ChangesOfOthers());
   if (seen.undone.empty()) seen.other_commit = findOtherCommit(operation, wanted, intent, desired);
   if (!seen.undone.empty() || seen.other_commit) return {};
   if (wanted.may_restore_secrets)

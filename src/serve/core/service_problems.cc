@@ -220,13 +220,19 @@ class ServiceProblems {
     return steps;
   }
 
+  // A lone instance keeps its clients, and a restart would end the request that it works on.
+  bool mayBeBusy(const InstanceRow& row) const {
+    constexpr Millis kLongestRequest = std::chrono::minutes(2);
+    if (row.status == nullptr || !row.status->failing_check) return false;
+    const protocol::FailingCheck& check = *row.status->failing_check;
+    return check.is_only_late && service_.desired == 1 && desired().rolling_to.empty() &&
+           summary_.now - check.since < kLongestRequest;
+  }
+
   // While another instance serves, a short lapse is routine, as when a cache is reloaded.
   void addLapse(const InstanceRow& row) {
     const protocol::FailingCheck& check = *row.status->failing_check;
-    constexpr Millis kLongestRequest = std::chrono::minutes(2);
-    // A lone instance keeps its clients, and a restart would end the request that it works on.
-    if (check.is_only_late && service_.desired == 1 && desired().rolling_to.empty() &&
-        summary_.now - check.since < kLongestRequest) {
+    if (mayBeBusy(row)) {
       found_.push_back({ProblemKind::kInstance,
                         false,
                         "is late for its readiness check, and may be busy with a long request",
@@ -420,6 +426,8 @@ class ServiceProblems {
     const bool has_lost_host = std::ranges::any_of(
         service_.instances, [&](const auto& row) { return !summary_.snapshot->stateOf(row.host); });
     if (awaits_hosts || (!has_own_cause && !has_lost_host)) return;
+    if (std::ranges::any_of(service_.instances, [&](const auto& row) { return mayBeBusy(row); }))
+      return;
     if (service_.desired == 1 && found_.size() == 1) {
       found_.front().critical = true;
       return;

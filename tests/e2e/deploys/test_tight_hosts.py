@@ -40,7 +40,6 @@ class TightHosts(Scenarios):
         self.c.run("drain", "host4", "--yes")
 
     def test_rebalance_fills_empty_hosts_once(self):
-        self.c.run("bootstrap")
         self.c.run("drain", "host3", "host4", "--yes")
         for name in "one", "two":
             self.deployed(name, place=ZONED % 4, more="limits: {memory: 1500M}\n")
@@ -65,7 +64,6 @@ class TightHosts(Scenarios):
         self.assertEqual(self.hosts("web"), ["host1", "host3"])
 
     def test_a_lower_count_leaves_no_zone_empty(self):
-        self.c.run("bootstrap")
         self.c.run("drain", "host3", "host4", "--yes")
         self.deployed("web", place=ZONED % 2)
         self.c.run("undrain", "host3", "host4")

@@ -84,7 +84,7 @@ TEST_CASE_FIXTURE(Fixture, "a directory's content becomes the release, read-only
   CHECK(added->release.files[0].link_target == "run");
   CHECK(added->release.files[1].path == "bin/run");
   CHECK(modeOf(release() + "/files/bin/run") == 0555);
-  CHECK(modeOf(release() + "/files/conf/a.conf") == 0444);
+  CHECK(modeOf(release() + "/files/conf/a.conf") == 0440);  // its source is private
   CHECK(modeOf(release() + "/SHA256SUMS") == 0444);
   CHECK(added->release.scripts == std::vector<ScriptNeeds>{{"bin/run", "/bin/sh", ""}});
   CHECK(added->release.added == kNow);

@@ -1,4 +1,4 @@
-#include "ops/change/deployed_keys.h"
+#include "ops/rendering/deployed_keys.h"
 
 #include <algorithm>
 
@@ -54,10 +54,10 @@ Result<void> compareKeys(Operation& operation, const Inventory& inventory,
 
 }  // namespace
 
-Result<ChangesOfOthers> findUndoneChanges(Operation& operation, const WantedService& wanted) {
-  CCTL_TRY(ChangesOfOthers undone, findReplacedFiles(operation, wanted.manifest()));
-  const Inventory& inventory = *wanted.inventory;
-  const ServiceName application = inventory.applicationOf(wanted.service);
+Result<ChangesOfOthers> findUndoneChanges(Operation& operation, const Inventory& inventory,
+                                          const ServiceName& service) {
+  CCTL_TRY(ChangesOfOthers undone, findReplacedFiles(operation, inventory.services.at(service)));
+  const ServiceName application = inventory.applicationOf(service);
   const std::string file = manifestFileOf(application);
   CCTL_TRY(const std::optional<UnprovenEdit> edit, findUnprovenEdit(operation, file));
   if (!edit || (edit->has_history && !undone.contains(file))) return undone;

@@ -1,4 +1,4 @@
-#include "ops/change/image_pins.h"
+#include "ops/engine/image_pins.h"
 
 #include <algorithm>
 #include <tuple>

@@ -2,7 +2,6 @@
 // specs show that change, so this needs no git history.
 #pragma once
 
-#include "ops/change/wanted.h"
 #include "ops/checkout/checkout.h"
 
 namespace cctl::ops {
@@ -11,6 +10,7 @@ namespace cctl::ops {
 // not outdated, although git lacks its commit, as after a squashed merge. Where git cannot tell, an
 // edit that sets one of those keys back is outdated, unless the change was the operator's own.
 [[nodiscard]] Result<ChangesOfOthers> findUndoneChanges(Operation& operation,
-                                                        const WantedService& wanted);
+                                                        const Inventory& inventory,
+                                                        const ServiceName& service);
 
 }  // namespace cctl::ops
