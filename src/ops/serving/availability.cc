@@ -126,6 +126,7 @@ std::optional<Dip> findDeepestDip(const Plan& plan, const std::set<InstanceId>& 
 }
 
 size_t leastServing(const Manifest& manifest, bool needs_one) {
+  if (manifest.isJob()) return 0;  // its shards have no clients
   return static_cast<size_t>(std::max(manifest.upgrade.min_serving, needs_one ? 1 : 0));
 }
 

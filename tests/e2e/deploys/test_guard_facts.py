@@ -165,6 +165,7 @@ class OneHost(Services, SharedCluster):
         self.addCleanup(self.c.run, "signal", "CONT", "busy")
         [problem] = wait_for(lambda: self.c.json("status", "busy", check=None)["problems"], what="the problem")
         self.assertEqual(problem["severity"], "warning")
+        self.c.run("status", "busy", "--fail-on", "critical")
 
 
 if __name__ == "__main__":

@@ -94,7 +94,7 @@ class Month(SharedCluster):
         self.assertIn("subject: Rename it <b>für</b> ?[31mall\n", fixed.run("history", "shop").stdout)
         self.assertIn("Fix HTML", fixed.run("release", "list").stdout)
         self.assertIn("Fix HTML", main.run("release", "list", "--cluster").stdout)
-        self.assertIn("by token:ci@", behind.run("deploy", check=7).stderr)
+        self.assertIn("which token:ci has deployed", behind.run("deploy", check=7).stderr)
         behind.git("fetch", "--unshallow")
         for variables in {}, self.variables:
             self.assertRegex(behind.run("--dry-run", "deploy", check=0 if variables else 7, **variables).stderr,
