@@ -32,10 +32,11 @@ Result<Deployers> readDeployers(ops::Operation& operation, const ServiceName& se
 Result<Deployers> askForDeployers(Context& context, MasterClient& masters,
                                   const ServiceName& service) {
   CCTL_TRY(const TokenSession session, tokenSession(context));
-  const http::ClientRequest request{
-      "GET", fmt::format("history?service={}&limit={}", service, kAskedEntries)};
-  CCTL_TRY(const Json history,
-           masters.send({[&](bool /*again*/) { return request; }, &context.cancel()}));
+  const auto request = [&](bool /*again*/) {
+    return http::ClientRequest{"GET",
+                               fmt::format("history?service={}&limit={}", service, kAskedEntries)};
+  };
+  CCTL_TRY(const Json history, masters.send({request, &context.cancel()}));
   std::map<uint64_t, ops::PastRollout> by_number;
   for (const Json& one : history.value("entries", Json::array()))
     if (one.value("outcome", "") == ops::endingName(ops::Ending::kDone) &&

@@ -15,8 +15,7 @@ constexpr int kClusterReleaseFormat = 3;
 
 // Any format will do: a client must learn from it that it is too old.
 Result<ClusterRelease> decodeClusterRelease(const protocol::RegisterValue& stored) {
-  CCTL_TRY(const auto cluster,
-           readRecord<ClusterRelease>(stored.value, kClusterReleaseKey, INT_MAX));
+  CCTL_TRY(auto cluster, readRecord<ClusterRelease>(stored.value, kClusterReleaseKey, INT_MAX));
   if (stored.value.isNull() || !cluster.release.empty()) return cluster;
   return fail(Code::kCorrupt, "{}: the release is missing", kClusterReleaseKey);
 }

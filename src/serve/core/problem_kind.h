@@ -1,4 +1,4 @@
-// The kinds of problem. docs/problems.md explains them.
+// The kinds of problem. docs/reference/problem-kinds.md lists them.
 #pragma once
 
 #include <array>

@@ -99,7 +99,7 @@ Result<KeptRequest> joinChain(const Parts& parts, KeptPacks& kept, ChainMembersh
   CCTL_TRY(const Fd listener, listenForChain(request.address, port));
   CCTL_TRY(const Fd pack, openChainPack(parts.host, kept, request));
   CCTL_TRY(StartedChainProcess started, startChainProcess(pack, listener));
-  const auto membership =
+  auto membership =
       std::make_shared<ChainMembership>(parts.host, request, port, std::move(started), responder);
   memberships[request.service] = membership;
   return membership;

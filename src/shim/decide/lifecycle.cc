@@ -694,11 +694,11 @@ class LifecycleStep {
     rest(Phase::kStopped);
   }
 
-  void abandonRun(bool alerts, const std::string& result,
-                  RunOutcome outcome = RunOutcome::kFailed) {
+  // `result` is a copy, because it may be a part of the record that this replaces.
+  // NOLINTNEXTLINE(performance-unnecessary-value-param)
+  void abandonRun(bool alerts, std::string result, RunOutcome outcome = RunOutcome::kFailed) {
     if (!spec_.schedule || in_.other_live != 0) return;  // the run is another generation's
-    const std::string text = result;                     // it may be a part of the record
-    if (finishRun(job_, outcome, text, in_.wall) && alerts) journalFailedRun(text);
+    if (finishRun(job_, outcome, result, in_.wall) && alerts) journalFailedRun(result);
   }
 
   void journalFailedRun(const std::string& result) {

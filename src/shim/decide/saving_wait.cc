@@ -39,7 +39,7 @@ bool SavingWait::killLosesData(SteadyTime now) const {
 }
 
 std::string SavingWait::describeEnd(SteadyTime now) const {
-  const std::string whole = "after " + wholeSeconds(now - began_);
+  std::string whole = "after " + wholeSeconds(now - began_);
   if (!has_data_ || !isIdle(now)) return whole;
   return fmt::format("{}, the last {} without work", whole, wholeSeconds(now - worked_at_));
 }
