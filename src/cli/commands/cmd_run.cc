@@ -108,7 +108,9 @@ Result<int> runOneOffCommand(Context& context, const OneOffOptions& options) {
   request.input = input.get();
   const bool is_raw = options.tty || options.forwards_stdin;
   request.masks_secrets = !is_raw || context.json();
-  request.watches_input = input == nullptr && ::isatty(STDIN_FILENO) == 0;
+  struct stat source{};
+  request.watches_input =
+      input == nullptr && ::fstat(STDIN_FILENO, &source) == 0 && !S_ISCHR(source.st_mode);
   const bool is_saved = !isOutputLog();
   std::string out, err;
   request.on_output = [&](char stream, std::string_view bytes) {

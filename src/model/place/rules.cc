@@ -30,6 +30,7 @@ struct PlaceApplicant {
   const Inventory* inventory = nullptr;
   Footprint footprint{};
   int per_host = 1;
+  bool is_deploy = false;
   const PlaceCandidate* approved = nullptr;
   // Of memory if the footprint has that, and otherwise of CPUs.
   uint64_t median_limit = 0;
@@ -85,11 +86,14 @@ bool lacksMemory(const PlaceCandidate& c, uint64_t needed) {
   return memory > 0 && needed > memory;
 }
 
+// Limits often add up to more than a host has, on purpose. So in a deploy without a written reserve
+// every excess counts the same, and the spread decides among such hosts.
 double relativeExcess(const PlaceApplicant& a, const PlaceCandidate& c) {
   const uint64_t needed = memoryWithApplicant(a, c);
   const uint64_t memory = c.host->condition.size.memory;
-  return lacksMemory(c, needed) ? static_cast<double>(needed - memory) / static_cast<double>(memory)
-                                : 0;
+  if (!lacksMemory(c, needed)) return 0;
+  if (a.is_deploy && !a.footprint.is_promised) return 1;
+  return static_cast<double>(needed - memory) / static_cast<double>(memory);
 }
 
 int countUnwanted(const PlaceApplicant& a, const OccupiedHost& host) {
@@ -323,7 +327,8 @@ HostChooser::HostChooser(PlaceInput input, const Placement& own, WithoutHosts)
       table_(std::make_unique<Table>(Table{{.service = input_.manifest.service,
                                             .inventory = &input_.inventory,
                                             .footprint = footprintOf(input_.manifest),
-                                            .per_host = input_.manifest.place.per_host}})) {
+                                            .per_host = input_.manifest.place.per_host,
+                                            .is_deploy = input_.is_deploy}})) {
   table_->unwanted = unwantedNeighbors(input_.manifest, input_.occupancy);
   table_->applicant.unwanted = table_->unwanted;
   table_->addRows(input_);

@@ -13,7 +13,7 @@ std::optional<ShellVariable> shellVariableAt(std::string_view text, size_t at) {
   if (end == std::string_view::npos) return std::nullopt;
   const std::string name(text.substr(at + 2, end - at - 2));
   if (!isEnvironmentName(name)) return std::nullopt;
-  return ShellVariable{name, text[end] == ':'};
+  return ShellVariable{name, text[end] == ':' && !text.substr(end).starts_with(":?")};
 }
 
 }  // namespace

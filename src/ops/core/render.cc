@@ -365,8 +365,11 @@ Result<OneOffRendering> renderOneOff(const HostConnection& host, GenerationReque
 Result<protocol::GenerationSpec> renderBeside(const HostConnection& host,
                                               GenerationRequestInput input,
                                               const protocol::GenerationSpec& running) {
+  const auto texts_of = [](auto& one) {
+    return std::tie(one.config, one.argv, one.env, one.pre_start, one.check, one.reload);
+  };
   const auto has_running_texts = [&](const protocol::GenerationSpec& one) {
-    return one.config == running.config && one.argv == running.argv && one.env == running.env;
+    return texts_of(one) == texts_of(running);
   };
   CCTL_TRY(protocol::GenerationSpec fresh, renderGeneration(host, input));
   if (has_running_texts(fresh) || running.version != fresh.version ||
@@ -375,11 +378,8 @@ Result<protocol::GenerationSpec> renderBeside(const HostConnection& host,
   Manifest as_before = *input.manifest;
   as_before.defaults = Defaults::kOf0_12;
   input.manifest = &as_before;
-  if (const auto older = renderGeneration(host, input); older && has_running_texts(*older)) {
-    fresh.config = running.config;
-    fresh.argv = running.argv;
-    fresh.env = running.env;
-  }
+  if (const auto older = renderGeneration(host, input); older && has_running_texts(*older))
+    texts_of(fresh) = texts_of(running);
   return fresh;
 }
 

@@ -248,7 +248,9 @@ Result<void> checkMountsFollow(Operation& operation, const Planned& planned, con
     if (host->asleep || host->bare) return {};
   }
   CCTL_TRY(const auto target, examine(operation, {move.id, move.to}, use));
-  for (const std::string& path : target.storage.filled) std::erase(paths, path);
+  // A filled mount is shared storage, but a workdir may have other files, as a home directory does.
+  if (workdir.empty())
+    for (const std::string& path : target.storage.filled) std::erase(paths, path);
   if (paths.empty()) return {};
   CCTL_TRY(const auto source, examine(operation, {move.id, move.from}, use));
   Refusals refusals;
@@ -257,12 +259,14 @@ Result<void> checkMountsFollow(Operation& operation, const Planned& planned, con
     if (std::ranges::count(source.storage.filled, path) > 0 || source.storage.displaced_by == path)
       refusals.add(
           fail(Code::kRefused,
-               "{0} was not moved, because its {4} {1} is empty on {2}, and its files would "
+               "{0} was not moved, because its {4} {1} is {6} {2}, and its files would "
                "stay on {3}\nto keep them, mount them on {2} too; or run 'clusterctl stop {0}', "
                "copy them, deploy with a `place` that has {2} instead of {3}, and start "
-               "it\n--without-data goes on with the empty {4}, and still copies the {5}",
+               "it\n--without-data goes on with {7}, and still copies the {5}",
                move.id, path, move.to, move.from, workdir.empty() ? "mount" : "workdir",
-               workdir.empty() ? "volumes" : "data directory"));
+               workdir.empty() ? "volumes" : "data directory",
+               workdir.empty() ? "empty on" : "not copied to",
+               workdir.empty() ? "the empty mount" : "the workdir that is there, as for NFS"));
   return refusals.result();
 }
 

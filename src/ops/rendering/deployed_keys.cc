@@ -36,6 +36,7 @@ Result<void> compareKeys(Operation& operation, const Inventory& inventory,
   CCTL_TRY(const Spec own,
            parseSpec(canonicalSpec(inventory, inventory.services.at(process), deployed.version)));
   const SettingValues own_edits = editedKeys(deployed, own);
+  bool is_last_change = true;
   for (const GoodSpec& good : desired.good) {
     if (good.spec == desired.spec_digest) continue;
     CCTL_TRY(const Spec earlier, fetchSpec(operation, process, good.spec, hosts));
@@ -44,10 +45,11 @@ Result<void> compareKeys(Operation& operation, const Inventory& inventory,
     found.knows_change = true;
     for (const auto& [key, value] : replaced) {
       if (!own_edits.contains(key)) continue;
-      found.keeps_all = false;
-      if (own_edits.at(key) == value) found.set_back.push_back(printable(key));
+      const bool sets_back = own_edits.at(key) == value;
+      if (is_last_change || sets_back) found.keeps_all = false;
+      if (is_last_change && sets_back) found.set_back.push_back(printable(key));
     }
-    break;
+    is_last_change = false;
   }
   return {};
 }

@@ -18,6 +18,9 @@ Result<void> appendAudit(registry::Registers& registers, AuditChain chain, Chang
 
 // Both commands need `--`, but also accept some of their arguments before it.
 std::string withoutTypedArguments(const std::string& command) {
+  for (const std::string_view option : {" '--arguments=", " --arguments="})  // of a job's run
+    if (const size_t at = command.find(option); at != std::string::npos)
+      return command.substr(0, at) + " (arguments hidden)";
   const std::string padded = command + " ";
   const size_t separator = padded.find(" -- ");
   if (separator == std::string::npos) return command;

@@ -5,6 +5,7 @@
 #include <nlohmann/json.hpp>
 
 #include "base/text.h"
+#include "ops/state/audit.h"
 #include "serve/api/action_basis.h"
 #include "serve/api/handlers.h"
 #include "serve/api/repeater.h"
@@ -29,7 +30,7 @@ Json runningJson(const std::string& id, const ActionRequest& request, WallTime b
           {"action", fmt::format("{}", fmt::join(command.words, " "))},
           {"service", request.service()},
           {"host", request.host},
-          {"command", command.text()},
+          {"command", ops::withoutTypedArguments(command.text())},
           {"by", request.token},
           {"dry_run", command.dry_run},
           {"state", "running"},
@@ -257,7 +258,7 @@ void ApiOperation::run(ClusterAccess& cluster, CommandRunner& runner) {
   const bool changes = !request_.command.dry_run;
   if (changes)
     cluster.log(fmt::format("api: operation {} by token {}: {}", id_, request_.token,
-                            request_.command.text()));
+                            ops::withoutTypedArguments(request_.command.text())));
   feed_.publish("operation", fullJson());
   const Ending ending = [&] {
     const Repeater renewal(OperationRecord::kRenewEvery, [&] { record(cluster, std::nullopt); });
@@ -295,7 +296,9 @@ Result<std::optional<std::string>> Operations::start(ActionRequest request) {
   } else if (request.is_exclusive) {
     CCTL_TRY(earlier, claimOperation(cluster_.registers(), id, owner_, request));
   }
-  if (earlier == request.command.text()) return id;
+  // Another master's record lacks the arguments of a job.
+  const std::string text = request.command.text();
+  if (earlier == text || earlier == ops::withoutTypedArguments(text)) return id;
   if (earlier)
     return fail(Code::kConflict, "this idempotency key was used for another request: {}", *earlier);
   const std::lock_guard lock(mutex_);

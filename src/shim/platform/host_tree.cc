@@ -167,7 +167,7 @@ class HostTree final : public ProcessTree {
                                [this](int pid) { return defersSignal(pid, spec_.stop_signal); });
   }
 
-  bool hasWorked() override { return run_.work.haveWorked(members_.all()); }
+  bool hasWorked() override { return run_.work.haveWorked(members_.all(), spec_.stateful); }
 
   bool hasLastingFiles() const override {
     const protocol::InstanceRef owner = spec_.dataOwner();

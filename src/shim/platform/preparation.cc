@@ -16,6 +16,7 @@
 #include "shim/releases/discarded.h"
 #include "shim/releases/generation_files.h"
 #include "shim/releases/image_root.h"
+#include "shim/releases/private_files.h"
 #include "shim/releases/verification.h"
 #include "shim/storage/presence.h"
 #include "shim/supervise/cores.h"
@@ -153,7 +154,11 @@ class HostPreparation final : public Preparation {
       linked_ = run_->release;
       return next();
     }
-    if (spec_.no_release || (spec_.shared.empty() && !mustBuildImage())) return next();
+    if (spec_.no_release) return next();
+    if (spec_.shared.empty() && !mustBuildImage()) {
+      if (spec_.container || run_->cause == StartCause::kCrash) return next();
+      return continueIf(grantPrivateFiles(host_.store, spec_));
+    }
     linked_.reset();
     run_->linker.emplace(host_).begin(spec_, {}, [this](const Result<void>& linked) {
       if (linked) linked_ = run_->release;

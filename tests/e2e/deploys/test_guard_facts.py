@@ -30,6 +30,8 @@ class NewValues(Services, Scenarios):
     def test_a_shell_variable_is_refused_with_its_literal_form(self):
         self.service("web", env={"PASSWORD": "${DB_PASSWORD}"})
         self.assertIn("${{! as is}}{DB_PASSWORD}", self.c.run("deploy", "web", check=65).stderr)
+        self.service("web", env={"PASSWORD": "${DB_PASSWORD:?required}"})
+        self.c.run("deploy", "web", check=65)
         self.service("web", env={"PASSWORD": "${{! as is}}{DB_PASSWORD}", "MODE": "${MODE:plain}"})
         self.assertIn("env.MODE: ${MODE} is passed as it is", self.c.run("deploy", "web").stderr)
         self.assertEqual(self.c.json("render", "web/0")["generation"]["env"]["PASSWORD"], "${DB_PASSWORD}")
@@ -98,7 +100,9 @@ class Files(Services, SharedCluster):
         self.c.run("deploy", "db")
         self.c.run("--dry-run", "migrate", "db/0")
         self.c.run("run", "db", "--", "sh", "-c", "echo x >rows")
-        self.assertIn("its workdir /var/lib/db is empty", self.c.run("migrate", "db/0", check=77).stderr)
+        for host in 1, 2:
+            self.c.bed.exec(host, "echo umask 22 >/var/lib/db/.profile")
+        self.assertIn("its workdir /var/lib/db is not copied", self.c.run("migrate", "db/0", check=77).stderr)
         self.c.run("retire", "db", "--yes")
 
     def test_a_new_account_has_the_same_id_on_every_host(self):

@@ -74,6 +74,13 @@ class Idling(OneHost):
         self.assertIn("`stop.grace`", done.stderr + done.stdout)
         self.assertIn("without work: killed", " ".join(self.stops("idle")))
 
+    def test_a_log_line_does_not_count_as_saving(self):
+        self.deploy("chatty", "echo x >rows; exec 3>>app.log; exec $inner",
+                    "trap : TERM; touch ready.pid; while :; do echo alive >&3; sleep 1; done")
+        wait_for(self.data("chatty", "ready.pid").exists)
+        self.c.run("restart", "chatty", "--yes")
+        self.assertIn("without work: killed", " ".join(self.stops("chatty")))
+
     def test_signal_kill_ends_the_stop_of_a_command_that_has_the_lock(self):
         self.deploy_idler("stuck")
         self.c.edit("stuck", "stateful: true", "stateful: true\nstop: {grace: 1h}")

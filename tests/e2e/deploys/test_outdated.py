@@ -73,6 +73,15 @@ class Manifests(Checkouts):
                     self.dry_apply(clone, {**FIRST, "B": "new"}, check=7 if is_behind else 0)
                     self.assertNotIn("undoes", self.dry_apply(clone, {**FIXED, "B": "new"}, check=0).stderr)
 
+    def test_an_edit_that_agrees_with_the_last_change_may_still_lack_an_earlier_one(self):
+        self.begin()
+        clone = self.clone("full")
+        for env in FIXED, {**FIXED, "B": "tried"}, FIXED:
+            self.write(self.origin, env)
+            self.origin.commit()
+            self.origin.run("apply", self.name)
+        self.dry_apply(clone, {**FIRST, "C": "new"}, check=7)
+
     def test_a_fix_may_come_back_rebased_or_squashed_and_be_reverted(self):
         self.begin()
         self.origin.git("switch", "-c", "topic")

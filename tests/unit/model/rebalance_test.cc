@@ -113,15 +113,19 @@ TEST_CASE("rebalance: three new hosts come within ten points of six full ones") 
   }
 }
 
-TEST_CASE("placement: an excess that cannot be avoided is shared, whatever the spread") {
+TEST_CASE(
+    "placement: an excess that cannot be avoided is shared if it is reserved, and else spread") {
   PlaceWorld world({8, 8, 8});
   labelZones(world, "aab");
   world.service("big", 3, 7, {1, 2, 3});
   world.service("more", 1, 3, {3});
   Manifest& web = world.service("web", 2, 2);
   web.place.spread = "zone";
-  const Placement expected{{{web.service, 0}, hostAt(1)}, {{web.service, 1}, hostAt(2)}};
-  CHECK((world.deploy(web).value().placement == expected));
+  const Placement spread{{{web.service, 0}, hostAt(1)}, {{web.service, 1}, hostAt(3)}};
+  CHECK((world.deploy(web).value().placement == spread));
+  web.limits.reserve = web.limits.memory;
+  const Placement shared{{{web.service, 0}, hostAt(1)}, {{web.service, 1}, hostAt(2)}};
+  CHECK((world.deploy(web).value().placement == shared));
 }
 
 TEST_CASE("placement: apart binds both ways, and excludes no host") {

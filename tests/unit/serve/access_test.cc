@@ -127,6 +127,8 @@ TEST_CASE("audit: a token sees no argument of a command that was run") {
         "clusterctl -i x run (arguments hidden)");
   CHECK(withoutTypedArguments("clusterctl exec all login SECRET --") ==
         "clusterctl exec (arguments hidden)");
+  CHECK(withoutTypedArguments(R"(clusterctl start report --now '--arguments=["-pSECRET"]')") ==
+        "clusterctl start report --now (arguments hidden)");
   CHECK(withoutTypedArguments("clusterctl restart run --skip-unreachable") ==
         "clusterctl restart run --skip-unreachable");
 }
