@@ -52,9 +52,9 @@ class ShortManifests(SharedCluster):
 
     def test_a_service_reads_its_own_private_files_at_its_first_start(self):
         program = '#!/bin/sh\n. "$(dirname "$0")/../.env"\necho "key $KEY"\nexec sleep 100000\n'
-        self.short("reader", files={"bin/run": program, ".env": "KEY=1\n"})
-        self.c.run("deploy", "reader", "1")
-        wait_for(lambda: "key 1" in self.c.run("logs", "reader").stdout, what="the line with the key")
+        self.short("dotenv", files={"bin/run": program, ".env": "KEY=1\n"})
+        self.c.run("deploy", "dotenv", "1")
+        wait_for(lambda: "key 1" in self.c.run("logs", "dotenv").stdout, what="the line with the key")
 
     def test_a_root_service_keeps_the_group_that_it_has_given_a_private_file(self):
         self.short("server", "user: root\n", {**IDLE, ".env": "KEY=1\n"})
