@@ -19,8 +19,13 @@ upgrade: {{drain: 1s}}
 
 
 class RedisCluster(SharedCluster):
-    def redis(self, service, place="{group: all, count: 1}", more="stateful: true\n"):
+    def redis(self, service, place="{group: all, count: 1}", more="stateful: true\n", is_renamed=False):
+        """Under another name, the shim does not know that the server saves when it stops."""
         self.c.manifest(service, REDIS.format(service=service, place=place) + more)
+        if is_renamed:
+            for host in 1, 2, 3:
+                self.c.bed.exec(host, "cp -f /usr/bin/redis-server /etc/store")
+            self.c.edit(service, "/usr/bin/redis-server", "/etc/store")
         self.c.run("deploy", service)
         self.addCleanup(os.remove, f"{self.c.inventory}/services/{service}.yaml")
         self.addCleanup(self.c.run, "retire", service, "--yes")
@@ -112,7 +117,7 @@ class MoveTest(RedisCluster):
 
     def test_a_service_without_the_key_is_known_by_its_first_file(self):
         c = self.c
-        self.redis("cache", more="")
+        self.redis("cache", more="", is_renamed=True)
         self.assertIn("further upgrades stop it first", c.run("deploy", "cache", "--force").stderr)
         self.ask("cache", "set", "kept", "yes")
         c.run("deploy", "cache", "--force")
@@ -120,7 +125,7 @@ class MoveTest(RedisCluster):
         self.assertIn("stateful: true", c.run("migrate", "cache/0", "--to", "host2", check=77).stderr)
 
     def test_a_move_names_the_first_file_that_it_leaves_behind(self):
-        self.redis("unsaved", more="")
+        self.redis("unsaved", more="", is_renamed=True)
         self.assertRegex(self.c.run("migrate", "unsaved/0").stderr, r"has left dump.rdb on host\d behind")
 
 

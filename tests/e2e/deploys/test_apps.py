@@ -70,7 +70,7 @@ class SecretsTest(AppsCluster):
         shown += c.run("render", "vault", "--sample").stdout + c.run("rollback", "vault", "1").stdout
         c.run("migrate", "vault/0", "--to", "host2")
         self.assertEqual(self.config(2, "vault"), "login=second-password\n")
-        ran = c.run("run", "vault", "--", "/bin/cat", "{{conf_dir}}/app.conf")
+        ran = c.run("run", "vault", "--", "/bin/cat", "{{conf_dir}}/app.conf", check=2)
         self.assertEqual(ran.stdout, "login=(secret)\n")
 
         shown += failed.stdout + failed.stderr + c.run("history", "vault").stdout

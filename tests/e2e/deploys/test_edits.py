@@ -32,7 +32,7 @@ class Edits(Scenarios):
         c.release("api", "1", crashes_if="exists('/etc/broken')")
         c.run("deploy", "api", "1")
         c.bed.exec(1, "touch", "/etc/broken")
-        c.run("signal", "api/0", "KILL")
+        c.run("signal", "KILL", "api/0")
         c.wait_for(lambda: c.instances("api", check=None)["api/0"]["restarts"] > 1, what="the crashes")
         before = self.pids("api")
         c.edit("api", "grace: 3s", "grace: 4s")
@@ -74,7 +74,7 @@ class Edits(Scenarios):
     def test_a_member_that_was_stopped_during_a_move_starts_with_the_new_peers(self):
         c = self.c
         c.template("ring.conf", "port = {{port.main}}\n{{#peers}}{{host}}\n{{/peers}}")
-        c.web("ring", place="{hosts: [host1, host2, host3], count: 2}", more="reload: {signal: WINCH}\n")
+        c.web("ring", place="{group: all, count: 2}", more="reload: {signal: WINCH}\n")
         c.edit("ring", "app.conf.mustache", "ring.conf")
         c.release("ring", "1")
         c.run("deploy", "ring", "1")
@@ -118,7 +118,7 @@ class Edits(Scenarios):
         # The start of late/1 makes late/0 fail. The rollout ends long before that is a lapse.
         check = 'test "$CLUSTERCTL_VERSION $CLUSTERCTL_INSTANCE" != "2 late/0" -o ! -e /run/late'
         self.script("late", 'test "$CLUSTERCTL_VERSION $CLUSTERCTL_INSTANCE" = "2 late/1" && touch /run/late',
-                    "place: {hosts: [host1], count: 2, per_host: 2}\nupgrade: {batch: 1, observe: 100ms, drain: 0s}\n"
+                    "place: {hosts: [host1], per_host: 2}\nupgrade: {batch: 1, observe: 100ms, drain: 0s}\n"
                     f"health: {{ready: {{exec: [sh, -c, '{check}'], interval: 3s, timeout: 3s}}}}\n", "12")
         self.assertIn("now fails its readiness check", self.c.run("deploy", "late", "2", check=(2, 3)).stdout)
 

@@ -6,7 +6,7 @@ import subprocess
 import unittest
 
 from harness import SharedCluster, interrupt, wait_for
-from simulated import Scenarios
+from simulated import Scenarios, real_hosts
 
 IDLE = ["/bin/sleep", "100000"]
 PASSWORD = "Kq7-vT93xw-Lm25"
@@ -20,13 +20,17 @@ class Services:
 
 
 class NewValues(Services, Scenarios):
+    HOSTS = 1
+
+    @real_hosts
     def test_a_secret_in_any_command_needs_raw(self):
         secrets = {"key": {"file": "password"}}
-        self.service("web", secrets=secrets, hooks={"pre_start": ["/bin/true", "{{secret.key}}"]})
-        self.assertIn("a check or a hook has the secret key", self.c.run("deploy", "web", check=65).stderr)
-        self.c.edit("web", "secret.key", "secret.key | raw")
-        self.c.run("deploy", "web")
+        self.service("hooked", secrets=secrets, hooks={"pre_start": ["/bin/true", "{{secret.key}}"]})
+        self.assertIn("a check or a hook has the secret key", self.c.run("deploy", "hooked", check=65).stderr)
+        self.c.edit("hooked", "secret.key", "secret.key | raw")
+        self.c.run("deploy", "hooked")
 
+    @real_hosts
     def test_a_shell_variable_is_refused_with_its_literal_form(self):
         self.service("web", env={"PASSWORD": "${DB_PASSWORD}"})
         self.assertIn("${{! as is}}{DB_PASSWORD}", self.c.run("deploy", "web", check=65).stderr)
@@ -36,12 +40,13 @@ class NewValues(Services, Scenarios):
         self.assertIn("env.MODE: ${MODE} is passed as it is", self.c.run("deploy", "web").stderr)
         self.assertEqual(self.c.json("render", "web/0")["generation"]["env"]["PASSWORD"], "${DB_PASSWORD}")
 
+    @real_hosts
     def test_a_new_no_does_not_open_a_section(self):
-        self.service("web", env={"MODE": "{{#vars.anonymous}}open{{/vars.anonymous}}"})
+        self.service("gate", env={"MODE": "{{#vars.anonymous}}open{{/vars.anonymous}}"})
         settings = pathlib.Path(self.c.inventory, "cluster.yaml").read_text()
         for value, code in ("no", 65), ("false", 0), ("off", 65), ('"off"', 0), ("off", 0), ("No", 65):
             self.c.write("cluster.yaml", f"{settings}vars: {{anonymous: {value}}}\n")
-            self.c.run("deploy", "web", check=code)
+            self.c.run("deploy", "gate", check=code)
 
     def test_mistaken_input_names_its_cause(self):
         for keys, advice in (("limits: {cpus: 0-3,8}", "quote a value with commas"),

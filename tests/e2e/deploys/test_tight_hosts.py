@@ -2,7 +2,7 @@
 
 import unittest
 
-from simulated import Scenarios
+from simulated import Scenarios, real_hosts
 
 ZONED = "{group: all, count: %d, spread: zone}"
 
@@ -89,7 +89,8 @@ class TightHosts(Scenarios):
         self.deployed("web", place=ZONED % 4)
         self.c.release("web", "1.1.0")
         self.c.run("deploy", "web", "1.1.0")
-        starts = [one["host"] for one in self.c.events() if one["kind"] == "start"]
+        hosts = [one["host"] for one in self.c.endpoints("web")]
+        starts = [hosts[one["index"]] for one in self.c.events() if one["kind"] == "start"]
         self.assertEqual(starts[4:], ["host1", "host2", "host3", "host4"])
 
     def test_the_cost_of_a_zone_is_known_before_the_change(self):
@@ -98,6 +99,7 @@ class TightHosts(Scenarios):
         self.c.edit("web", "2G", "3G")
         self.assertIn("losing zone b leaves 6.0 GiB unplaced", self.c.run("plan", check=None).stderr)
 
+    @real_hosts
     def test_prefer_restarts_nothing_and_sync_follows_a_label(self):
         self.deployed("index", place=ZONED % 2)
         self.deployed("search", place=ZONED % 2, more="connect: {index: {service: index}}\n")
@@ -131,9 +133,9 @@ class TightHosts(Scenarios):
         self.c.bed.cut(4)
         move = "migrate", "job/0", "--skip-unreachable"
         self.assertIn("--allow-degraded", self.c.run(*move, check=77).stderr)
-        drained = self.c.json("drain", "host4", "--skip-unreachable", "--yes", check=2)
+        drained = self.c.json("drain", "host4", "--skip-unreachable", "--yes", check=4)
         self.assertEqual([one["service"] for one in drained["services"]], ["web"])
-        self.assertIn("may run twice", self.c.run(*move, "--allow-degraded").stderr)
+        self.assertIn("may run twice", self.c.run(*move, "--allow-degraded", check=4).stderr)
 
 
 if __name__ == "__main__":
