@@ -426,8 +426,6 @@ class ServiceProblems {
     const bool has_lost_host = std::ranges::any_of(
         service_.instances, [&](const auto& row) { return !summary_.snapshot->stateOf(row.host); });
     if (awaits_hosts || (!has_own_cause && !has_lost_host)) return;
-    if (std::ranges::any_of(service_.instances, [&](const auto& row) { return mayBeBusy(row); }))
-      return;
     if (service_.desired == 1 && found_.size() == 1) {
       found_.front().critical = true;
       return;
@@ -459,6 +457,7 @@ class ServiceProblems {
     if (!service_.shouldServe() || service_.serving > 0 ||
         (service_.desired > 0 && service_.ready == 0) ||
         std::ranges::any_of(service_.instances, is_undecided) ||
+        std::ranges::any_of(service_.instances, [&](const auto& row) { return mayBeBusy(row); }) ||
         std::ranges::any_of(found_, says_so))
       return;
     ClusterProblem problem{.kind = ProblemKind::kServiceDown,

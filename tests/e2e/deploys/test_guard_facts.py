@@ -83,7 +83,7 @@ class Files(Services, SharedCluster):
         self.assertIn(f"such as rows on {host}", self.c.run("--dry-run", "deploy", "web", "--force").stderr)
         self.c.run("--dry-run", "migrate", "web/0", check=77)
         drained = self.c.run("--dry-run", "drain", host, "--leave", "--yes")
-        self.assertIn("web/0 stays with its files", drained.stdout + drained.stderr)
+        self.assertIn("web/0: would be left running", drained.stdout + drained.stderr)
         self.c.run("retire", "web", "--yes")
 
     def test_redis_below_a_script_keeps_its_keys_before_its_first_save(self):
@@ -160,7 +160,7 @@ class OneHost(Services, SharedCluster):
     def test_an_interrupt_ends_the_pre_stop_hook(self):
         self.service("member", hooks={"pre_stop": {"run": ["/bin/sleep", "7777"], "timeout": "1h"}})
         self.c.run("deploy", "member")
-        stop = self.enterContext(self.c.start("stop", "member", "--yes"))
+        stop = self.enterContext(self.c.start("restart", "member", "--yes"))
         self.addCleanup(stop.kill)
         wait_for(lambda: self.c.processes(1, "sleep 777[7]"), what="the hook")
         interrupt(stop)
@@ -172,8 +172,8 @@ class OneHost(Services, SharedCluster):
         self.c.run("deploy", "busy", "1")
         self.c.run("signal", "STOP", "busy")
         self.addCleanup(self.c.run, "signal", "CONT", "busy")
-        [problem] = wait_for(lambda: self.c.json("status", "busy", check=None)["problems"], what="the problem")
-        self.assertEqual(problem["severity"], "warning")
+        problems = wait_for(lambda: self.c.json("status", "busy", check=None)["problems"], what="the problem")
+        self.assertEqual([one["severity"] for one in problems], ["warning"], problems)
         self.c.run("status", "busy", "--fail-on", "critical")
 
 

@@ -26,7 +26,7 @@ class OneHost(SharedCluster):
         return pathlib.Path(self.c.live_path(1, f"services/{service}/instances/0/data/{name}"))
 
     def stops(self, service):
-        return [one["text"] for one in self.c.events() if one["service"] == service and one["kind"] == "stop"]
+        return [one["text"] for one in self.c.events() if one.get("service") == service and one["kind"] == "stop"]
 
 
 class Wrappers(OneHost):
