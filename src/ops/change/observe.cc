@@ -23,6 +23,7 @@
 #include "ops/data/data_presence.h"
 #include "ops/data/former_names.h"
 #include "ops/effects/host_settings.h"
+#include "ops/effects/name_push.h"
 #include "ops/engine/execute_intent.h"
 #include "ops/engine/predictions.h"
 #include "ops/ingress/ingress_checks.h"
@@ -124,9 +125,12 @@ Result<void> observeOrigin(Operation& operation, const Wanted& all, const Wanted
   }
   if (wanted.is_of_apply && !wanted.names_version) {
     CCTL_TRY(const std::string version, findUnrecordedVersion(operation, seen.planned.snapshot));
-    if (!version.empty())
+    if (!version.empty()) {
+      for (const auto& [host, report] : seen.planned.snapshot.hosts)  // a restore has other advice
+        CCTL_CHECK(checkRegistryIsCurrent(operation, seen.planned.snapshot, host));
       return fail(Code::kStalePlan, "{}: nothing was changed: {}", wanted.service,
                   describeUnrecordedVersion(*wanted.inventory, seen.planned.snapshot, version));
+    }
   }
   seen.newcomers_secrets =
       describeSecretsOfNewcomer(operation, wanted, intent.setting.context->secrets);

@@ -250,8 +250,8 @@ class ForeseenTest(Scenarios):
 
     def test_those_who_follow_are_named(self):
         text = self.c.run("--dry-run", "deploy", "store", "2.0.0").stdout
-        self.assertIn("user/[0-1]: its config follows the changed endpoints, and it restarts, 1 at a time; 3 times, once "
-                      "for each change", text)
+        self.assertIn("user/[0-1]: its config follows the changed endpoints, and it restarts, 1 at a time; up to 6 "
+                      "restarts, which `reload`, `connect` or `on_change: none` avoids", text)
         self.assertIn("top/0: its config follows the changed endpoints, and it is reloaded", text)
         foreseen = self.assert_comes_true("deploy", "store", "2.0.0", expected={"user/0": 3, "user/1": 3})
         self.assertEqual(foreseen["user"]["on_change"], "restart")

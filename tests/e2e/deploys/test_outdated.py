@@ -142,9 +142,9 @@ class Secrets(Checkouts):
         self.origin.run("apply", self.name, KEY="mistyped-value")
         kept = self.origin.run("-o", "json", "apply", self.name, "--yes", check=7, KEY="first-value")
         self.assertEqual(json.loads(kept.stdout)["kept_secrets"], [f"{self.name}.key"])
-        version = self.origin.git("rev-parse", "HEAD")[:12]
-        self.assertIn(f"--set {self.name}={version}", kept.stderr)
-        self.origin.run("apply", self.name, "--set", f"{self.name}={version}", KEY="first-value")
+        advised = kept.stderr.partition("go back with 'clusterctl ")[2].partition("'")[0].split()
+        self.assertEqual(advised[:3], ["apply", self.name, "--set"])
+        self.origin.run(*advised, KEY="first-value")
         self.origin.run("apply", self.name, KEY="first-value")
 
 
