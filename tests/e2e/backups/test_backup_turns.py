@@ -67,8 +67,7 @@ class TurnsTest(unittest.TestCase):
         c.text("deploy", "member")
         c.edit("member", "0 0 29 2 *", "*/30 * * * * *")
         c.bed.exec(3, "touch", "/etc/broken")
-        c.bed.exec(3, "pkill", "-x", "nc")
-        c.text("apply", "member", "--yes", "--allow-degraded")
+        c.text("apply", "member", "--yes", "--allow-degraded", check=2)  # member/2 fails after its first backup
         since = time.time()
 
         def stops():
