@@ -82,6 +82,8 @@ def manifest_keys(binary):
 
     services = sorted(path.stem for path in (RECORDED / "inventory/services").iterdir())
     found = {line: output(line) for line in (f"render {service} --sample --version 1" for service in services)}
+    for rendering in found.values():  # the digest also covers the defaults, which a release may change
+        rendering["generation"]["spec_digest"] = type_name(rendering["generation"]["spec_digest"])
     return {**found, "hosts": output("hosts"), "validate": {"valid": output("validate")["valid"]}}
 
 
