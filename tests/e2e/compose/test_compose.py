@@ -147,7 +147,7 @@ class Shop(ComposeTest):
             self.assertNotEqual(client.connect_ex((db["address"], db["ports"]["main"])), 0)
         echo = f"exec 3<>/dev/udp/{web['address']}/7007; echo ping >&3; head -n1 <&3"
         self.assertEqual(self.c.bed.exec(1, "bash", "-c", echo).stdout, "ping\n")
-        seen = self.shell("worker", "cat /proc/mounts; env | grep -v _AUTH=")
+        seen = self.shell("worker", "cat /proc/mounts; unset REDISCLI_AUTH; env")
         for pattern in ["overlay / overlay ro", "/scratch tmpfs rw.*size=1024k", "/dev/shm tmpfs .*size=2048k",
                         "HOSTNAME=hand", r"log.level=\{\{debug}}"]:
             self.assertRegex(seen, pattern)
