@@ -66,11 +66,12 @@ TEST_CASE("round trips: commands keep their budgets, whatever other services the
   const std::vector<World> worlds = {distantWorld(0, false), distantWorld(9, false),
                                      distantWorld(2, true), distantWorld(9, true)};
   // The command line's `status` also asks the registry's members, which takes one more.
+  // An upgrade reads the deployed services in each batch, to find a client that is new.
   const std::vector<std::pair<Command, size_t>> budgets = {{{"status", readStatus}, 15},
                                                            {apply(), 24},
                                                            {deploy("web", "1"), 34},
                                                            {restart("web"), 73},
-                                                           {deploy("web", "2"), 65}};
+                                                           {deploy("web", "2"), 68}};
   for (const auto& budget : budgets) {
     std::string listed;
     std::vector<size_t> counts;
