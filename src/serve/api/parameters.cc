@@ -120,8 +120,6 @@ Result<Filter> filterOf(const Parameters& parameters) {
     CCTL_TRY(filter.index, parameters.number("index", 0, 0, kLargestNumber));
   }
   filter.search = http::lowerCase(parameters.text("q"));
-  filter.search.erase(filter.search.find_last_not_of(' ') + 1);
-  filter.search.erase(0, filter.search.find_first_not_of(' '));
   filter.search.erase(filter.search.find_last_not_of(" \t\r\n") + 1);
   filter.search.erase(0, filter.search.find_first_not_of(" \t\r\n"));
   CCTL_TRY(const int offset, parameters.number("offset", 0, 0, kLargestNumber));
