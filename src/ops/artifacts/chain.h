@@ -6,8 +6,7 @@
 // 3. The command directs the chain over its SSH sessions (chain_run.h). chain_order.h decides who
 //    fetches from whom, and shim/chain/ moves the bytes.
 // 4. A chain only fills the file from which an upload resumes. Each host then gets an ordinary
-// push,
-//    which finds nothing left to send, has the pack's SHA-256 checked, and installs it.
+//    push, which finds nothing left to send, has the pack's SHA-256 checked, and installs it.
 #pragma once
 
 #include <vector>

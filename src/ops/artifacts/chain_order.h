@@ -3,16 +3,16 @@
 // Each host fetches from the one before it. The first gets an upload, unless it has the pack. A
 // host that would hold up the others is moved to the end, and every fetch resumes at its offset.
 //
-// | Observation                                      | Repair |
-// |--------------------------------------------------|---------------------------------------------|
-// | A host is gone: full, or without a listener      | It leaves. | | It is silent for a second |
-// It is passed until it reports again.        | | A hop breaks, stalls or is slow | The receiver
-// moves to the end.              | | The same sender's next hop is bad too            | The sender
-// moves to the end.                | | A hop between zones is bad                       | The
-// receiver falls back.                    | | A host's connections fail twice                  | It
-// falls back.                              | | It has not connected when the first upload ends  |
-// It falls back.                              | | The first host receives slowly | It moves to the
-// end.                        |
+// | Observation                                     | Repair                               |
+// | ----------------------------------------------- | ------------------------------------ |
+// | A host is full, or has no listener              | It leaves.                           |
+// | It is silent for a second                       | It is passed until it reports again. |
+// | A hop breaks, stalls or is slow                 | The receiver moves to the end.       |
+// | The same sender's next hop is bad too           | The sender moves to the end.         |
+// | A hop between zones is bad                      | The receiver falls back.             |
+// | A host's connections fail twice                 | It falls back.                       |
+// | It has not connected when the first upload ends | It falls back.                       |
+// | The first host receives slowly                  | It moves to the end.                 |
 //
 // A host that falls back gets an upload if it feeds others. Otherwise it leaves, and gets the
 // release after the chain, so that it does not take the sender's link from the rest.

@@ -35,9 +35,8 @@
 //   old process that served does not come back, or if it keeps an instance: one that was down and
 //   serves now, the last that serves, or one that it has changed on a host that is now lost.
 // - *Earlier batches stay* if the plan ends because a drain cannot reach a host with a view, such
-// as
-//   a proxy's list of backends. That view may still list the new instances of earlier batches, so
-//   stopping them would fail its clients. Only the current batch is undone (exit 5). A row with
+//   as a proxy's list of backends. That view may still list the new instances of earlier batches,
+//   so stopping them would fail its clients. Only the current batch is undone (exit 5). A row with
 //   "undo all" has no such exception. earlierWavesMustStay() decides this.
 // - An instance that was down does not count against the budget of an edit that the others take
 //   without a restart. It keeps its old settings (exit 2).
