@@ -21,6 +21,9 @@ import surface  # noqa: E402
 from compat_cluster import HERE, RECORDED, CompatCluster  # noqa: E402
 
 SURFACE = json.loads((HERE / "surface.json").read_text())
+READY_IN_0_11 = """worker/0 db/0 nightly/0 shop-site/0 shop-site/1 shop-mailer/0 clusterctl-ingress/0 box/0 ledger/0
+    billing/0 tenants/0 pair/0 pair/1 wiki-web/0 wiki-reader/0 diary/0 gallery/0 thumbs/0 mail/0 quotes/0 quotes/1
+    quotes/2 pricer/0 rates/0 rates/1 rates/2 rates/3 forum-site/0 forum-jobs/0 prices/0 prices/1""".split()
 MASTERS = "clusterctl-master"
 needs_hosts = unittest.skipUnless(namespaces_permitted(), "test hosts need root and namespaces")
 
@@ -275,12 +278,7 @@ class StoredData(unittest.TestCase):
     @needs_containers
     def test_all_of_0_11_0_opens_with_its_agent_shared_files_alert_and_passed_host(self):
         with CompatCluster(containers=True) as self.c:
-            self.open(stored_data.restore(self.c, HERE / "0.11.0/data.tar.gz"), "worker/0", "db/0", "nightly/0",
-                      "shop-site/0", "shop-site/1", "shop-mailer/0", "clusterctl-ingress/0", "box/0", "ledger/0",
-                      "billing/0", "tenants/0", "pair/0", "pair/1", "wiki-web/0", "wiki-reader/0", "diary/0",
-                      "gallery/0", "thumbs/0", "mail/0", "quotes/0", "quotes/1", "quotes/2", "pricer/0",
-                      "rates/0", "rates/1", "rates/2", "rates/3", "forum-site/0", "forum-jobs/0", "prices/0",
-                      "prices/1")
+            self.open(stored_data.restore(self.c, HERE / "0.11.0/data.tar.gz"), *READY_IN_0_11)
             self.check_changes()
             self.c.run("serve", "--uninstall")
             self.c.run("verify", "forum")
@@ -289,6 +287,19 @@ class StoredData(unittest.TestCase):
             self.assertEqual([one["version"] for one in self.c.endpoints("prices")], ["1", "1"])
             self.c.run("deploy", "clusterctl-consul")  # the recording lacks its executable
             self.assertEqual(self.c.instances("clusterctl-consul")["clusterctl-consul/0"]["state"], "ready")
+
+    @needs_containers
+    def test_all_of_0_12_0_opens_with_its_defaults_private_files_secret_for_each_host_and_pre_stop(self):
+        with CompatCluster(containers=True) as self.c:
+            self.open(stored_data.restore(self.c, HERE / "0.12.0/data.tar.gz"), *READY_IN_0_11, "safe/0", "safe/1")
+            self.check_changes()
+            self.check_defaults_arrive_in_place("safe")
+            self.assertEqual([self.c.get(one)["env"]["SEAL"] for one in self.c.endpoints("safe")],
+                             ["not-a-real-seal-1", "not-a-real-seal-2"])
+            safe = self.c.bed.live_root(1) / "opt/clusterctl/services/safe"
+            self.assertEqual((safe / "1/.env").stat().st_mode & 0o007, 0)
+            self.c.run("stop", "safe/0", "--yes")
+            self.assertEqual((safe / "instances/0/data/handover").read_text(), "handed over\n")
 
     def test_the_etcd_engine_of_0_2_0_opens(self):
         with CompatCluster() as self.c, etcd_data.restored(self.c, "0.2.0") as answers:
@@ -305,7 +316,7 @@ class StoredData(unittest.TestCase):
         wait_for(lambda: ready() == {"web/0", "web/1", *beside_web}, what="the start of the services")
         self.check_answers(answers)
         self.c.run("bootstrap", "--lock-wait", "2m")
-        refusal = self.c.run("plan", "web", check=77).stderr
+        refusal = self.c.run("plan", "web", check=0 if "safe/0" in beside_web else 77).stderr  # 0.12.0 or later
         for user, manifest in set(re.findall(r"add `user: (\w+)` to inventory/(\S+)", refusal)):
             self.c.append(manifest, f"user: {user}\n")
 
