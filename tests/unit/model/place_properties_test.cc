@@ -258,7 +258,47 @@ std::pair<int, int> unevenness(const Inventory& inventory, const Manifest& manif
   return sums;
 }
 
-TEST_CASE("properties: after a failover, the way back leaves each service as even as before") {
+// Whether the move would leave its target overcommitted, and fuller than its source is now.
+bool wouldOverfill(const Occupancy& occupancy, const Move& move) {
+  const uint64_t own = occupancy.footprint(move.id.service).memory;
+  const auto share = [&](const HostName& name, uint64_t added) {
+    const OccupiedHost& host = occupancy.host(name);
+    return static_cast<double>(host.reserved.memory + added) /
+           static_cast<double>(host.condition.size.memory);
+  };
+  return own > 0 && share(move.to, own) > std::max(1.0, share(move.from, 0));
+}
+
+// The service's placement after its way back to the host. Instances that stay away only for lack of
+// memory count as returned where that is more even.
+Placement placementAfterReturn(PlaceWorld& world, const Manifest& manifest, const HostName& host,
+                               const ReturnRules& rules) {
+  Occupancy occupancy = world.refresh();
+  for (const Move& move : movesTowards(world.input(manifest), host, rules)) {
+    REQUIRE_FALSE(wouldOverfill(occupancy, move));
+    occupancy.move(move);
+  }
+  Placement after = occupancy.placement(manifest.service);
+  for (size_t known = SIZE_MAX, returned = 0; known != returned;) {
+    known = returned;
+    for (size_t i = 0; i < after.size(); ++i) {
+      const Move move{after[i].instance, after[i].host, host};
+      if (move.from == host || !rules.returning.contains(move.id.index) ||
+          !wouldOverfill(occupancy, move))
+        continue;
+      Placement other = after;
+      other[i].host = host;
+      if (unevenness(world.inventory, manifest, other) >
+          unevenness(world.inventory, manifest, after))
+        continue;
+      after = other;
+      ++returned;
+    }
+  }
+  return after;
+}
+
+TEST_CASE("properties: the way back after a failover restores each spread, as memory allows") {
   for (int seed = 0; seed < seedCount(); ++seed) {
     CAPTURE(seed);
     Dice dice(seed);
@@ -272,9 +312,7 @@ TEST_CASE("properties: after a failover, the way back leaves each service as eve
       ReturnRules rules;
       for (const Move& move : moves)
         if (move.id.service == service) rules.returning.insert(move.id.index);
-      Placement after = world.placements[service];
-      for (const Move& move : movesTowards(world.input(manifest), host, rules))
-        after.at(static_cast<size_t>(move.id.index)).host = move.to;
+      const Placement after = placementAfterReturn(world, manifest, host, rules);
       REQUIRE(unevenness(world.inventory, manifest, after) <=
               unevenness(world.inventory, manifest, before.at(service)));
     }

@@ -138,10 +138,12 @@ TEST_CASE("rules: the reason is the rule that beats the next best host") {
   CHECK(firstChoice(world, web) == "goes to h3: it is the only host that fits");
 }
 
-TEST_CASE("rules: only an instance that was there returns to an overcommitted host") {
+TEST_CASE("rules: an overcommitted host only takes back its own instances, from a fuller host") {
   PlaceWorld world({4, 4});
   world.service("resident", 1, 3, {2});
   const Manifest& web = world.service("web", 2, 2, {1, 1});
+  CHECK(movesTowards(world.input(web), hostAt(2), {.returning = {0, 1}}).empty());
+  world.service("newcomer", 1, 2, {1});  // h1 has 6 GiB, and h2 would have 5
   CHECK(movesTowards(world.input(web), hostAt(2)).empty());
   CHECK(movesTowards(world.input(web), hostAt(2), {.returning = {0, 1}}).size() == 1);
 }

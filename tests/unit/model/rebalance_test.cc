@@ -123,6 +123,7 @@ TEST_CASE(
   web.place.spread = "zone";
   const Placement spread{{{web.service, 0}, hostAt(1)}, {{web.service, 1}, hostAt(3)}};
   CHECK((world.deploy(web).value().placement == spread));
+  world.placements[web.service].clear();  // a deploy would leave them where they are
   web.limits.reserve = web.limits.memory;
   const Placement shared{{{web.service, 0}, hostAt(1)}, {{web.service, 1}, hostAt(2)}};
   CHECK((world.deploy(web).value().placement == shared));
