@@ -93,7 +93,10 @@ struct JobRun {
   Millis took{0};
   bool succeeded = false;
   std::string result{};      // for people: "exit status 0", "timed out after 10m"
-  bool was_stopped = false;  // by a command, before it had finished
+  bool was_stopped = false;  // before it had finished, by a command or with its host
+  // It stands for the runs on a host that the job has left without a report of them. `started` is
+  // the time of that move.
+  bool is_unknown = false;
   bool operator==(const JobRun&) const = default;
 };
 

@@ -240,7 +240,7 @@ CCTL_DESCRIBE(ExitReport) {
 }
 CCTL_DESCRIBE(JobRun) {
   v("started", m.started), v("took", m.took), v("succeeded", m.succeeded), v("result", m.result);
-  v.maybe("stopped", m.was_stopped);
+  v.maybe("stopped", m.was_stopped), v.maybe("unknown", m.is_unknown);
 }
 CCTL_DESCRIBE(StartRequest) {
   v("instance", m.instance), v.maybe("generation", m.generation), v("caller", m.caller);

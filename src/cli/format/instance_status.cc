@@ -45,7 +45,9 @@ std::string jobText(const protocol::JobStatus& job) {
   };
   std::string text =
       job.next_run || job.running_since ? "no run has finished yet" : "no run is scheduled";
-  if (job.last_run)
+  if (job.last_run && job.last_run->is_unknown)
+    text = "the last result is " + job.last_run->result;
+  else if (job.last_run)
     text = fmt::format("last run at {} {}", timeText(job.last_run->started),
                        job.last_run->succeeded ? "succeeded" : "FAILED: " + job.last_run->result);
   if (job.failed_attempts > 0)

@@ -24,6 +24,7 @@
 #include "ops/plan/unfit_hosts.h"
 #include "ops/rendering/deployed.h"
 #include "ops/rendering/render_context.h"
+#include "ops/runs/job_runs.h"
 
 namespace cctl::ops {
 namespace {
@@ -220,13 +221,8 @@ Result<void> addRestore(Operation& operation, const WantedService& wanted, const
   return {};
 }
 
-// A host that is only cut off goes on running the job, and starts it again after a boot.
 Result<void> checkJobCanLeave(Operation& operation, const WantedService& wanted, const Move& move) {
-  if (!wanted.manifest().isJob() || wanted.manifest().isTask() || wanted.stateful ||
-      wanted.manifest().isGuest() || operation.inventory().findHost(move.from) == nullptr)
-    return {};
-  const auto host = operation.fleet.await(move.from);
-  if (host || host.error().code == Code::kCancelled) return {};
+  if (wanted.stateful || !mayRunOnUnreachable(operation, wanted.manifest(), move.from)) return {};
   const std::string finding = fmt::format(
       "{} cannot be reached, and may go on running {} until a master or 'clusterctl sync' reaches "
       "it",

@@ -12,6 +12,7 @@
 #include "ops/guests/start_guests.h"
 #include "ops/placement/placement_risks.h"
 #include "ops/rendering/deployed.h"
+#include "ops/runs/job_runs.h"
 #include "ops/serving_checks/peers.h"
 
 namespace cctl::ops {
@@ -31,11 +32,10 @@ std::string nameFilesThatPin(Operation& operation, const DrainRequest& request,
 }
 
 // Such a job would refuse its move, and must not keep the other services on the host.
-bool mayRunOnUnreachable(Operation& operation, const DrainRequest& request,
-                         const Manifest& manifest) {
-  return manifest.isJob() && !manifest.isTask() && !manifest.stateful && !manifest.isGuest() &&
-         manifest.place.count && request.skip_unreachable && !operation.allows_degraded &&
-         !operation.fleet.await(request.host);
+bool isJobThatMustStay(Operation& operation, const DrainRequest& request,
+                       const Manifest& manifest) {
+  return manifest.place.count && request.skip_unreachable && !operation.allows_degraded &&
+         mayRunOnUnreachable(operation, manifest, request.host);
 }
 
 // An interrupted drain may have noted an instance in `mark` without stopping it.
@@ -58,7 +58,7 @@ void chooseMoves(Operation& operation, const DrainRequest& request, const HostMa
     else if (const std::string files = nameFilesThatPin(operation, request, manifest, {id, host});
              !files.empty())
       outcome.stuck.push_back({id, fmt::format("{} stays with its files, such as {}", id, files)});
-    else if (mayRunOnUnreachable(operation, request, manifest))
+    else if (isJobThatMustStay(operation, request, manifest))
       outcome.failures.push_back(
           {id, host,
            fmt::format("not moved: {} cannot be reached, and may go on running the job; pass "
@@ -216,6 +216,8 @@ Error unmark(Operation& operation, const HostName& host, const Error& why, Drain
 Result<DrainOutcome> drain(Operation& operation, const DrainRequest& request) {
   const MoveSettings settings{request, "drain", false, true};
   operation.vacates_hosts = true;
+  operation.draining = request.leaving;
+  operation.draining.insert(request.host);
   operation.allows_overcommit = true;  // a lack of room must not keep anything on the host
   operation.fleet.begin(allHosts(operation.inventory()), Need::kPlaced);
   CCTL_TRY(const auto lease, lockHost(operation, request.host, settings));

@@ -101,6 +101,7 @@ struct OperationShared {
   bool allows_overcommit = false;    // it may exceed a host's memory with a `limits.reserve`
   bool vacates_hosts = false;        // it moves or drains, and so waits longer for the run of a job
   std::optional<Millis> run_wait{};  // the operator's limit for that wait
+  std::set<HostName> draining{};     // its hosts, of which the registry may not show all as drained
   // In a master: the token that has interrupted the command, or "".
   std::function<std::string()> interrupted_by{};
 

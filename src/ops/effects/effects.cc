@@ -81,11 +81,12 @@ Result<protocol::StartReply> Effects::start(const Placed& where, int generation,
 }
 
 Result<protocol::StartReply> Effects::startMovedJob(const Placed& where, int generation,
-                                                    const protocol::JobStatus& before) const {
+                                                    const protocol::JobStatus& before,
+                                                    bool in_handover) const {
   const protocol::StartRequest request{.instance = operation_.ref(where.instance),
                                        .generation = generation,
                                        .caller = caller(),
-                                       .in_handover = true,
+                                       .in_handover = in_handover,
                                        .last_run = before.last_run,
                                        .missed_run = before.missed_run};
   return sendSlow<protocol::StartReply>(operation_.fleet, where.host, request, operation_.cancel);

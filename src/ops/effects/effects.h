@@ -56,9 +56,10 @@ class Effects {
                                                    const CancelToken* cancel = nullptr,
                                                    bool in_handover = false,
                                                    const Guard& guard = {}) const;
-  // Starts a job in a handover, with the results that it had on its former host.
+  // Starts a job with the results that it had on its former host.
   [[nodiscard]] Result<protocol::StartReply> startMovedJob(const Placed& where, int generation,
-                                                           const protocol::JobStatus& before) const;
+                                                           const protocol::JobStatus& before,
+                                                           bool in_handover) const;
   // With `files`, the instance is reconfigured in the same request.
   [[nodiscard]] Result<protocol::StartReply> restart(
       const Placed& where, const protocol::GenerationSpec* files = nullptr,

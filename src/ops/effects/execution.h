@@ -3,6 +3,7 @@
 
 #include <functional>
 
+#include "ops/core/lost_runs.h"
 #include "ops/effects/effects.h"
 #include "ops/plan/intent.h"
 
@@ -31,7 +32,8 @@ struct Execution {
         lease(run.lease),
         setting(std::move(what)),
         policy(run.policy),
-        skipped(run.skipped) {}
+        skipped(run.skipped),
+        last_job_reports(run.last_job_reports) {}
   Execution(Operation& op, Unfenced reason, RunSetting what)
       : operation(op),
         effects(op, what.manifest->service, reason),
@@ -46,7 +48,8 @@ struct Execution {
   Lease* const lease = nullptr;
   const RunSetting setting;  // the source of the new generations' renderings
   const FailurePolicy policy;
-  const std::vector<HostName> skipped{};  // unreachable from the start
+  const std::vector<HostName> skipped{};         // unreachable from the start
+  const JobReports* last_job_reports = nullptr;  // set only in a failover
   // Called before anything is undone, while the failed instances can still be inspected.
   std::function<void(const Progress&, const Error&)> before_undo{};
   // If set, the steps write a moved instance only to the registry, and call this to push its

@@ -119,6 +119,7 @@ Result<void> replaceAll(Operation& operation, Lease& lease, const Snapshot& snap
                         const FailoverSetting& setting, FailoverOutcome& outcome) {
   Execution run(operation, lease, deployed);
   run.push_moved = setting.on_published;
+  run.last_job_reports = &setting.job_reports;
   std::set<HostName> distinct;
   for (const Move& move : moves) distinct.insert(move.to);
   const std::vector<HostName> targets(distinct.begin(), distinct.end());

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "model/place/occupancy.h"
+#include "ops/core/lost_runs.h"
 #include "ops/effects/effects.h"
 #include "ops/plan/find_drift.h"
 #include "ops/plan/progress.h"
@@ -13,6 +14,7 @@ struct FailoverSetting {
   std::set<HostName> failed_on{};                   // the last replacements did not start there
   std::map<std::string, std::string> seen_specs{};  // see targetAfterLoss()
   std::set<InstanceId> tried{};                     // given up on by a shim, and already moved once
+  JobReports job_reports{};                         // also those of hosts that are down
   // Calls `choose` once, and reserves room for its moves. Unset: the registry says what is where.
   using Choose = std::function<std::vector<Move>(const Occupancy&)>;
   std::function<void(const std::set<HostName>& drained, const Choose&)> reserve{};

@@ -63,9 +63,9 @@ Result<protocol::StartReply> startNew(const Execution& run, const Placed& where,
   attempt.running = {where.host, allocated.generation, run.setting.version,   allocated.ports,
                      0,          allocated.current,    run.manifest().isJob()};
   attempt.running->primary_probe = run.manifest().primary_probe;
-  if (in_handover && run.manifest().isJob())
+  if (run.manifest().isJob() && (in_handover || run.last_job_reports != nullptr))
     return run.effects.startMovedJob(where, allocated.generation,
-                                     runsBeforeMove(run, where.instance));
+                                     runsBeforeMove(run, where.instance), in_handover);
   CCTL_TRY(const HostConnection* host, run.operation.fleet.await(where.host));
   PortWatch ports(
       run.operation, run.manifest(),

@@ -86,7 +86,8 @@ Result<void> warnOfUnmetRules(Operation& operation, const Inventory& inventory,
          earlier.contains(other) ? earlier.at(other) : placementOf(other, desired))
       occupancy.add(one);
   }
-  CCTL_TRY(const std::set<HostName> drained, readDrained(operation.registers));
+  CCTL_TRY(std::set<HostName> drained, readDrained(operation.registers));
+  drained.insert_range(operation.draining);
   for (const HostName& host : drained) occupancy.conditionOf(host).is_drained = true;
   const std::string advice =
       whyImmovable(manifest).empty()

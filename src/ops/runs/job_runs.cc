@@ -5,6 +5,7 @@
 
 #include "ops/core/probe.h"
 #include "ops/runs/work_in_progress.h"
+#include "ops/state/operator_state.h"
 
 namespace cctl::ops {
 namespace {
@@ -52,12 +53,28 @@ protocol::JobStatus runsBeforeMove(const Execution& run, const InstanceId& id) {
   const Result<Desired> desired = readDesired(run.operation.registers, id.service);
   if (!desired || !desired->placement.contains(id.index)) return {};
   const HostName from(desired->placement.at(id.index));
-  if (!run.operation.inventory().findHost(from) || std::ranges::contains(run.skipped, from))
-    return {};
-  if (const auto report = reportOf(run.operation.fleet, from, id.service.str(), nullptr))
-    for (const protocol::InstanceStatus& status : report->instances)
-      if (status.index == id.index && status.job) return *status.job;
-  return {};
+  const bool may_answer = run.last_job_reports == nullptr &&
+                          run.operation.inventory().findHost(from) != nullptr &&
+                          !std::ranges::contains(run.skipped, from);
+  if (may_answer)
+    if (const auto report = reportOf(run.operation.fleet, from, id.service.str(), nullptr)) {
+      for (const protocol::InstanceStatus& status : report->instances)
+        if (status.index == id.index && status.job) return *status.job;
+      return {};
+    }
+  // The registry has the result of a task, and a stopped job has had no run to lose.
+  if (run.manifest().isTask() || isStopped(*desired, id.index)) return {};
+  const JobReports none;
+  return runsOnLostHost(run.last_job_reports != nullptr ? *run.last_job_reports : none, {id, from},
+                        run.operation.runtime().wall());
+}
+
+bool mayRunOnUnreachable(Operation& operation, const Manifest& manifest, const HostName& host) {
+  if (!manifest.isJob() || manifest.isTask() || manifest.stateful || manifest.isGuest() ||
+      operation.inventory().findHost(host) == nullptr)
+    return false;
+  const auto connection = operation.fleet.await(host);
+  return !connection && connection.error().code != Code::kCancelled;
 }
 
 void reportEndedRun(const Execution& run, const Placed& where, Results& results) {
@@ -67,7 +84,7 @@ void reportEndedRun(const Execution& run, const Placed& where, Results& results)
       fmt::format(
           "its run on {} was stopped before it had finished, and is not repeated; {} "
           "is how long a change waits for a run, and 'clusterctl start {} --now' starts another",
-          where.host, run.operation.run_wait ? "--run-wait" : "`upgrade.drain`",
+          where.host, runWaitSetting(run.operation, run.manifest()),
           run.manifest().place.count > 1 ? where.instance.text() : run.service().str()));
 }
 

@@ -10,8 +10,14 @@ namespace cctl::ops {
 std::set<InstanceId> awaitJobRuns(const Execution& run, const std::vector<OldGeneration>& items,
                                   bool in_handover = false);
 
-// What the host that a job is leaving knows of its runs; empty if that host does not answer.
+// The results of a job's runs on the host that it is leaving. See core/lost_runs.h for a host that
+// does not answer.
 protocol::JobStatus runsBeforeMove(const Execution& run, const InstanceId& id);
+
+// Whether this is a job that would run twice if it left the host now. A host that is only cut off
+// goes on running the job, and starts it again after a boot. The guards of data cover stateful jobs
+// and guests.
+bool mayRunOnUnreachable(Operation& operation, const Manifest& manifest, const HostName& host);
 
 void reportEndedRun(const Execution& run, const Placed& where, Results& results);
 

@@ -6,6 +6,17 @@
 #include <set>
 
 namespace cctl::ops {
+namespace {
+
+// The value of --run-wait, or its default. nullopt if `upgrade.drain` applies.
+std::optional<Millis> runWaitOfCommand(const OperationShared& command, const Manifest& job) {
+  constexpr Millis kWaitOfMoves = std::chrono::minutes(10);
+  if (command.run_wait) return command.run_wait;
+  if (command.vacates_hosts && !setsKey(job, "upgrade.drain")) return kWaitOfMoves;
+  return std::nullopt;
+}
+
+}  // namespace
 
 std::vector<DisturbedWork> findDisturbedWork(const std::vector<ObservedInstance>& observed,
                                              const Plan& plan) {
@@ -31,9 +42,11 @@ std::vector<DisturbedWork> findDisturbedWork(const std::vector<ObservedInstance>
 }
 
 Millis longestRunWait(const OperationShared& command, const Manifest& job) {
-  constexpr Millis kWaitOfMoves = std::chrono::minutes(10);
-  const bool is_long = command.vacates_hosts && !setsKey(job, "upgrade.drain");
-  return command.run_wait.value_or(is_long ? kWaitOfMoves : job.upgrade.drain);
+  return runWaitOfCommand(command, job).value_or(job.upgrade.drain);
+}
+
+std::string_view runWaitSetting(const OperationShared& command, const Manifest& job) {
+  return runWaitOfCommand(command, job) ? "--run-wait" : "`upgrade.drain`";
 }
 
 std::string disturbanceText(const DisturbedWork& work, const Manifest& manifest,
@@ -43,12 +56,10 @@ std::string disturbanceText(const DisturbedWork& work, const Manifest& manifest,
                        work.run, work.where.host);
   if (!manifest.isJob())
     return fmt::format("a run is in progress on {}, and this stops it", work.where.host);
-  const bool is_option =
-      command.run_wait || (command.vacates_hosts && !setsKey(manifest, "upgrade.drain"));
   return fmt::format(
       "a run is in progress on {}, and this stops it unless it finishes within {} ({})",
       work.where.host, formatDuration(longestRunWait(command, manifest)),
-      is_option ? "--run-wait" : "`upgrade.drain`");
+      runWaitSetting(command, manifest));
 }
 
 Result<void> checkDataUnused(const std::vector<ObservedInstance>& observed, const Placed& where) {

@@ -17,6 +17,8 @@ std::vector<DisturbedWork> findDisturbedWork(const std::vector<ObservedInstance>
                                              const Plan& plan);
 // How long the command waits for a run of the job before it stops that run.
 Millis longestRunWait(const OperationShared& command, const Manifest& job);
+// The option or the key that decides that time, for messages.
+std::string_view runWaitSetting(const OperationShared& command, const Manifest& job);
 std::string disturbanceText(const DisturbedWork& work, const Manifest& manifest,
                             const OperationShared& command);
 

@@ -169,6 +169,7 @@ void addServiceMetrics(const ServiceName& name, const ServiceSummary& service, E
     const protocol::JobRun& run = *row.status->job->last_run;
     out.add("job_last_run_succeeded", "Whether the job's last run succeeded.", instance,
             run.succeeded);
+    if (run.is_unknown) continue;
     out.add("job_last_run_timestamp_seconds", "When the job's last run began.", instance,
             secondsOf(run.started.time_since_epoch()));
   }

@@ -22,6 +22,12 @@
 namespace cctl::serve {
 namespace {
 
+// "its run of 2027-01-08T02:30:00Z was lost with host3"
+std::string unfinishedRunText(const protocol::JobRun& run) {
+  if (run.is_unknown) return "may have lost a run: its last result is " + run.result;
+  return fmt::format("its run of {} was {}", formatTime(run.started), run.result);
+}
+
 using ops::Wrong;
 
 constexpr Millis kLongestPlannedOutage{60'000};
@@ -294,11 +300,9 @@ class ServiceProblems {
           ops::forBrokenNetwork({name_, row.index}));
     } else if (status != nullptr && status->job) {
       const protocol::JobStatus& job = *status->job;
-      if (job.last_run && job.last_run->was_stopped)
-        add(ProblemKind::kMissedRun,
-            fmt::format("its run of {} was stopped before it had finished",
-                        formatTime(job.last_run->started)),
-            job.last_run->started, ops::forStoppedRun({name_, row.index}));
+      if (job.last_run && (job.last_run->was_stopped || job.last_run->is_unknown))
+        add(ProblemKind::kMissedRun, unfinishedRunText(*job.last_run), job.last_run->started,
+            ops::forStoppedRun({name_, row.index}));
       else if (job.last_run && !job.last_run->succeeded &&
                ops::currentTaskRun(desired(), status) == nullptr)
         add(ProblemKind::kInstance, "the last run failed: " + job.last_run->result,

@@ -179,4 +179,14 @@ std::map<std::string, std::string> InstanceReports::specsOf(const ServiceName& s
   return specs;
 }
 
+ops::JobReports InstanceReports::jobReportsOf(const ServiceName& service) const {
+  ops::JobReports reports;
+  for (const HostName& host : hostsWith(service))
+    if (const std::shared_ptr<const HostView> view = context_.model.host(host))
+      for (const protocol::InstanceStatus& status : view->instances)
+        if (status.service == service.str() && status.job)
+          reports[{{service, status.index}, host}].push_back(*status.job);
+  return reports;
+}
+
 }  // namespace cctl::serve

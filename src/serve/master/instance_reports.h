@@ -1,6 +1,7 @@
 // Takes what hosts report into the model, and remembers which instances flap.
 #pragma once
 
+#include "ops/core/lost_runs.h"
 #include "ops/core/snapshot.h"
 #include "serve/decide/flap_damper.h"
 #include "serve/master/master_context.h"
@@ -24,6 +25,8 @@ class InstanceReports {
   ops::Snapshot snapshotOf(const ServiceName& name, const ServiceView& service) const;
   // Version → spec digest, also from the last reports of hosts that are down.
   std::map<std::string, std::string> specsOf(const ServiceName& service) const;
+  // Likewise from all hosts. Empty unless the service is a job.
+  ops::JobReports jobReportsOf(const ServiceName& service) const;
 
  private:
   void noteFlaps(const HostName& host, const protocol::WatchItem& item);

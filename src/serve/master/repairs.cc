@@ -371,7 +371,8 @@ Repairs::Again Repairs::failOver(const std::shared_ptr<Term>& term, const ops::S
 
 ops::FailoverSetting Repairs::failoverSetting(const ServiceName& service,
                                               const Attempts& attempts) {
-  ops::FailoverSetting setting{attempts.failed_on, reports_.specsOf(service), attempts.tried};
+  ops::FailoverSetting setting{attempts.failed_on, reports_.specsOf(service), attempts.tried,
+                               reports_.jobReportsOf(service)};
   setting.reserve = [this](const std::set<HostName>& drained,
                            const ops::FailoverSetting::Choose& choose) {
     reservations_.reserve(manifests_.loaded(), drained, choose);

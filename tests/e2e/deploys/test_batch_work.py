@@ -91,10 +91,19 @@ class BatchWork(SharedCluster):
 
 
 class JobFailover(FailureCase):
-    def test_a_job_fails_over_and_its_old_host_does_not_keep_it(self):
+    def missed_runs(self):
+        return [one["text"] for one in self.c.json("status", "sum", check=None)["problems"]
+                if one["kind"] == "missed-run"]
+
+    def test_a_job_fails_over_with_the_loss_of_its_run_and_its_old_host_does_not_keep_it(self):
         deploy_job(self.c, "sum", 1, more=FAILOVER)
         self.c.run("migrate", "sum/0", "--to", "host3")
         master = self.master()
+        client = self.c.start("start", "sum", "--now")
+        wait_for(lambda: master.get("instances", service="sum")["instances"][0]["job"].get("running_since"),
+                 what="the run")
+        client.kill()
+        client.communicate()
         self.c.bed.kill(3)
         master.await_log("sum/0: failed over to host")
         self.c.bed.boot(3)
@@ -105,6 +114,19 @@ class JobFailover(FailureCase):
 
         wait_for(lambda: hosts() == ["host1"], what="the removal of the old copy")
         self.assertEqual(master.act("cluster/rebalance", dry_run=True)["result"]["moves"], [])
+        [missed] = self.missed_runs()
+        self.assertIn("was lost with host3", missed)
+        self.c.bed.exec(1, "touch", "/tmp/sum.go")
+        self.c.run("start", "sum", "--now")
+        self.assertEqual(self.missed_runs(), [])
+
+    def test_a_move_off_an_unreachable_host_does_not_vouch_for_the_last_run(self):
+        deploy_job(self.c, "sum", 1)
+        self.c.run("migrate", "sum/0", "--to", "host3")
+        self.c.bed.kill(3)
+        self.c.run("migrate", "sum/0", "--skip-unreachable", "--allow-degraded", check=4)
+        [missed] = self.missed_runs()
+        self.assertIn("not known, because host3 did not answer", missed)
 
 
 if __name__ == "__main__":
