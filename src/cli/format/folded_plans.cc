@@ -25,7 +25,7 @@ std::string sharedChangeText(const ops::ServicePlan& plan) {
   for (const PlannedChange& change : plan.changes()) {
     if (change.kind > ChangeKind::kReload) return "";
     lines.insert(fmt::format("    {} {}{} ({})\n", change.kind == ChangeKind::kStart ? "+" : "~",
-                             changeName(change.kind),
+                             changeVerb(change),
                              plan.deployed == plan.version.str() ? "" : " as " + plan.version.str(),
                              printable(reasonsText(change))));
   }

@@ -142,6 +142,10 @@ std::string paintedDiff(const std::string& diff, const Painter& painter) {
 
 }  // namespace
 
+std::string_view changeVerb(const PlannedChange& change) {
+  return isUpdate(change) ? "update" : changeName(change.kind);
+}
+
 std::vector<FileDiff> diffsOf(const std::string& instance,
                               const std::vector<FileDifference>& files) {
   std::vector<FileDiff> diffs;

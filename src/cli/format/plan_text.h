@@ -14,6 +14,9 @@ namespace cctl::cli {
 // "environment variable MODE changed; it is not ready"
 std::string reasonsText(const PlannedChange& change);
 
+// "start", "reload", …; "update" if only the shim's settings change.
+std::string_view changeVerb(const PlannedChange& change);
+
 // "withdraw the endpoints → drain the old processes for up to 2 s → remove from the host"
 std::string stepsText(const Wave& wave);
 // The changes of a plan, wave by wave, with the steps of each; then what is left alone.

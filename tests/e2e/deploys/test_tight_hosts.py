@@ -63,6 +63,19 @@ class TightHosts(Scenarios):
         self.c.run("undrain", "host2", "host1", "--back")
         self.assertEqual(self.hosts("web"), ["host1", "host3"])
 
+    def test_the_zone_that_a_drain_empties_is_no_unmet_spread(self):
+        self.deployed("web", place=ZONED % 4)
+        for options in ["--dry-run"], ["--yes"]:
+            self.assertNotIn("spread", self.c.run("drain", "host1", "host2", *options).stderr)
+
+    def test_a_folded_plan_calls_an_update_an_update(self):
+        for name in "one", "two", "three":
+            self.deployed(name, place=ZONED % 2, more="limits: {reserve: 100M}\n")
+            self.c.edit(name, "100M", "200M")
+        text = self.c.run("plan", check=(0, 2)).stdout
+        self.assertIn("the same for 3 services", text)
+        self.assertIn("~ update (", text)
+
     def test_a_lower_count_leaves_no_zone_empty(self):
         self.c.run("drain", "host3", "host4", "--yes")
         self.deployed("web", place=ZONED % 2)
