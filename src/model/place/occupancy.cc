@@ -115,6 +115,7 @@ std::vector<ServiceName> Occupancy::services() const {
   std::vector<ServiceName> names;
   for (const auto& [name, service] : services_)
     if (!service.times_added.empty()) names.push_back(name);
+  std::ranges::sort(names);
   return names;
 }
 

@@ -3,6 +3,7 @@
 
 #include <cstdint>
 #include <map>
+#include <unordered_map>
 #include <vector>
 
 #include "model/config/dependency_graph.h"
@@ -89,7 +90,7 @@ class Occupancy {
   Placement placement(const ServiceName& service) const;
   // The services whose `place.apart` names this one.
   const std::vector<ServiceName>& avoidedBy(const ServiceName& service) const;
-  // Those with instances.
+  // Those with instances, by name.
   std::vector<ServiceName> services() const;
 
  private:
@@ -99,8 +100,8 @@ class Occupancy {
     std::vector<ServiceName> avoided_by{};
   };
 
-  std::map<HostName, OccupiedHost> hosts_;
-  std::map<ServiceName, Service> services_;
+  std::unordered_map<HostName, OccupiedHost> hosts_;
+  std::unordered_map<ServiceName, Service> services_;
 };
 
 }  // namespace cctl

@@ -5,7 +5,6 @@
 
 #include "model/config/master_service.h"
 #include "model/core/node_set.h"
-#include "ops/placement/host_load.h"
 #include "ops/state/operator_state.h"
 #include "ops/state/supervision.h"
 
@@ -54,14 +53,6 @@ std::vector<ZoneRisk> findZoneRisks(const ClusterSnapshot& cluster, const LossIn
 }
 
 }  // namespace
-
-HostCondition conditionOf(const HostView& host) {
-  const HostFigures& figures = host.figures;
-  return {.is_drained = host.drained,
-          .is_down = host.state != HostState::kUp,
-          .size = {figures.memory_total, host.cpus,
-                   ops::diskSpaceOf(figures.diskFree(), figures.disk_total)}};
-}
 
 Occupancy occupancyOf(const ClusterSnapshot& cluster, const Footprints& footprints) {
   Placements placements;
@@ -134,14 +125,7 @@ Json zoneLossJson(const std::vector<ZoneRisk>& zones) {
 }
 
 std::shared_ptr<const Capacity> CapacityCache::of(const ClusterSnapshot& cluster) {
-  Inputs inputs{cluster.inventory, cluster.services, cluster.manifests};
-  for (const auto& [name, host] : cluster.hosts) inputs.hosts.push_back(conditionOf(*host));
-  const std::lock_guard lock(mutex_);
-  if (!latest_ || inputs != inputs_) {
-    latest_ = std::make_shared<const Capacity>(capacityOf(cluster));
-    inputs_ = std::move(inputs);
-  }
-  return latest_;
+  return cache_.of(cluster, [&] { return capacityOf(cluster); });
 }
 
 }  // namespace cctl::serve

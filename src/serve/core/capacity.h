@@ -4,17 +4,15 @@
 
 #include <map>
 #include <memory>
-#include <mutex>
 
 #include "base/json.h"
 #include "model/place/host_losses.h"
 #include "model/place/zone_losses.h"
 #include "serve/core/cluster_model.h"
+#include "serve/core/placement_cache.h"
 
 namespace cctl::serve {
 
-// A host that is not up counts as down.
-HostCondition conditionOf(const HostView& host);
 // With the placements of the registry.
 Occupancy occupancyOf(const ClusterSnapshot& cluster, const Footprints& footprints);
 
@@ -37,24 +35,13 @@ Json reservedJson(const Reserved& reserved);
 Json hostLossJson(const std::map<HostName, LossOutcome>& critical);
 Json zoneLossJson(const std::vector<ZoneRisk>& zones);
 
-// Computes on request, on the caller's thread, and again only after a change that matters. It holds
-// no lock that a failover needs. Thread-safe.
+// It holds no lock that a failover needs. Thread-safe.
 class CapacityCache {
  public:
   std::shared_ptr<const Capacity> of(const ClusterSnapshot& cluster);
 
  private:
-  struct Inputs {
-    std::shared_ptr<const Inventory> inventory;
-    std::map<ServiceName, std::shared_ptr<const ServiceView>> services;
-    std::map<ServiceName, std::shared_ptr<const Manifest>> manifests;
-    std::vector<HostCondition> hosts{};
-    bool operator==(const Inputs&) const = default;
-  };
-
-  std::mutex mutex_;
-  Inputs inputs_;
-  std::shared_ptr<const Capacity> latest_;
+  PlacementCache<Capacity> cache_;
 };
 
 }  // namespace cctl::serve

@@ -8,6 +8,7 @@
 #include "ops/serving/serving.h"
 #include "ops/state/operator_state.h"
 #include "ops/state/task_run.h"
+#include "serve/core/crowding.h"
 #include "serve/core/replica_sets.h"
 
 namespace cctl::serve {
@@ -197,14 +198,19 @@ ClusterSummary summarize(std::shared_ptr<const ClusterSnapshot> snapshot, WallTi
     if (service.health == ServiceHealth::kHealthy && snapshot->ingress->errors.contains(name.str()))
       service.health = ServiceHealth::kDegraded;
   }
-  return {std::move(snapshot), std::move(services), now};
+  return {.snapshot = std::move(snapshot),
+          .services = std::move(services),
+          .now = now,
+          .caches = std::make_shared<CrowdingCaches>()};
 }
 
 std::shared_ptr<const ClusterSummary> SummaryCache::current() {
   const std::lock_guard lock(mutex_);
   auto snapshot = model_.snapshot();
-  if (!latest_ || latest_->snapshot != snapshot)
-    latest_ = std::make_shared<const ClusterSummary>(summarize(std::move(snapshot)));
+  if (latest_ && latest_->snapshot == snapshot) return latest_;
+  ClusterSummary summary = summarize(std::move(snapshot));
+  if (latest_) summary.caches = latest_->caches;
+  latest_ = std::make_shared<const ClusterSummary>(std::move(summary));
   return latest_;
 }
 

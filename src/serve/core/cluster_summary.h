@@ -82,6 +82,8 @@ struct ServiceSummary {
   bool shouldServe() const;
 };
 
+struct CrowdingCaches;
+
 struct ClusterSummary {
   std::shared_ptr<const ClusterSnapshot> snapshot;
   // Every service that the inventory, the registry or a host has.
@@ -89,7 +91,8 @@ struct ClusterSummary {
   WallTime now{};
   // Of the services that a command has not observed, those that the registry shows to be down.
   std::set<ServiceName> down_unobserved{};
-  Placements placed_unobserved{};  // and where the instances of all of them are
+  Placements placed_unobserved{};            // and where the instances of all of them are
+  std::shared_ptr<CrowdingCaches> caches{};  // a SummaryCache passes them from summary to summary
 };
 
 ClusterSummary summarize(std::shared_ptr<const ClusterSnapshot> snapshot,

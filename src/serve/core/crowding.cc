@@ -15,16 +15,22 @@
 namespace cctl::serve {
 namespace {
 
-// `migrate` goes by the inventory's manifests, and its hosts by the deployed ones, so both count.
-Occupancy occupancyForAdvice(const ClusterSummary& summary) {
-  const ClusterSnapshot& cluster = *summary.snapshot;
-  Footprints footprints = footprintsOf(cluster.inventory->services);
-  for (const auto& [name, deployed] : cluster.manifests)
-    footprints[name] = combined(footprints[name], footprintOf(*deployed));
-  Occupancy occupancy = occupancyOf(cluster, footprints);
+Occupancy occupancyOfAll(const ClusterSummary& summary, const Footprints& footprints) {
+  Occupancy occupancy = occupancyOf(*summary.snapshot, footprints);
   for (const auto& [name, placement] : summary.placed_unobserved)
     for (const Placed& one : placement) occupancy.add(one);
   return occupancy;
+}
+
+// `migrate` goes by the inventory's manifests, and its hosts by the deployed ones, so both count.
+std::shared_ptr<const Occupancy> occupancyForAdvice(const ClusterSummary& summary) {
+  const ClusterSnapshot& cluster = *summary.snapshot;
+  return summary.caches->occupancy_for_advice.of(cluster, [&] {
+    Footprints footprints = footprintsOf(cluster.inventory->services);
+    for (const auto& [name, deployed] : cluster.manifests)
+      footprints[name] = combined(footprints[name], footprintOf(*deployed));
+    return occupancyOfAll(summary, footprints);
+  });
 }
 
 PlaceInput inputOfMove(const ClusterSummary& summary, const Placed& placed,
@@ -64,15 +70,15 @@ std::vector<Crowd> crowdsOf(const Inventory& inventory, const Manifest& manifest
 std::optional<HostName> findRoom(const ClusterSummary& summary, const Manifest& manifest,
                                  const Placed& placed, const Crowd& crowd) {
   const Inventory& inventory = *summary.snapshot->inventory;
-  const Occupancy occupancy = occupancyForAdvice(summary);
-  PlaceInput input = inputOfMove(summary, placed, manifest, occupancy);
+  const auto occupancy = occupancyForAdvice(summary);
+  PlaceInput input = inputOfMove(summary, placed, manifest, *occupancy);
   input.avoided = crowd.hosts;
   const Result<HostChoice> choice = findNewHost(input, placed);
   const Manifest* today = inventory.findService(manifest.service);
   if (!choice || today == nullptr) return std::nullopt;
   const HostName& host = choice->placed.host;
   if (!HostChooser(input, {}).hasRoom(host) ||
-      !checkNewHost(inputOfMove(summary, placed, *today, occupancy), placed, host))
+      !checkNewHost(inputOfMove(summary, placed, *today, *occupancy), placed, host))
     return std::nullopt;
   return host;
 }
@@ -95,8 +101,8 @@ std::optional<ClusterProblem> problemOfUnmetRule(const ClusterSummary& summary,
                                                  const Manifest& manifest,
                                                  const Placement& placement) {
   if (!mayHaveUnmetRule(summary, manifest, placement)) return std::nullopt;
-  const Occupancy occupancy = occupancyForAdvice(summary);
-  const PlaceInput input = inputOfMove(summary, placement.front(), manifest, occupancy);
+  const auto occupancy = occupancyForAdvice(summary);
+  const PlaceInput input = inputOfMove(summary, placement.front(), manifest, *occupancy);
   std::optional<ClusterProblem> problem;
   for (const UnmetRule& unmet : findUnmetRules(input, placement)) {
     std::set<HostName> tried;
@@ -137,13 +143,39 @@ std::set<HostName> findRelievedHosts(const ClusterSummary& summary, Occupancy oc
   return relieved;
 }
 
+ClusterProblems findOvercommitProblems(const ClusterSummary& summary) {
+  const ClusterSnapshot& cluster = *summary.snapshot;
+  Footprints footprints = footprintsOf(cluster.inventory->services);
+  for (const auto& [name, deployed] : cluster.manifests) footprints[name] = footprintOf(*deployed);
+  if (std::ranges::none_of(footprints, [](const auto& one) { return one.second.memory > 0; }))
+    return {};
+  const Occupancy occupancy = occupancyOfAll(summary, footprints);
+  std::optional<std::set<HostName>> relieved;
+  ClusterProblems problems;
+  for (const auto& [name, view] : cluster.hosts) {
+    const OccupiedHost& host = occupancy.host(name);
+    if (host.condition.is_down || !host.isOvercommitted()) continue;
+    if (!relieved) relieved = findRelievedHosts(summary, occupancy);
+    if (host.reserved.promised == 0 && !relieved->contains(name)) continue;
+    problems.push_back(
+        {.kind = ProblemKind::kOvercommitted,
+         .text =
+             fmt::format("has {} of memory, but its instances reserve {}",
+                         humanSize(host.condition.size.memory), humanSize(host.reserved.memory)),
+         .host = name.str(),
+         .next = relieved->contains(name) ? ops::forImbalance() : ops::forLackOfRoom(),
+         .alert = std::nullopt});
+  }
+  return problems;
+}
+
 }  // namespace
 
 bool hasOtherHost(const ClusterSummary& summary, const Placed& placed) {
   const Inventory& inventory = *summary.snapshot->inventory;
   const Manifest* manifest = inventory.findService(placed.instance.service);
   return manifest != nullptr &&
-         findNewHost(inputOfMove(summary, placed, *manifest, occupancyForAdvice(summary)), placed)
+         findNewHost(inputOfMove(summary, placed, *manifest, *occupancyForAdvice(summary)), placed)
              .has_value();
 }
 
@@ -170,31 +202,8 @@ ClusterProblems crowdingOf(const ClusterSummary& summary, const ServiceName& nam
 }
 
 ClusterProblems overcommitProblems(const ClusterSummary& summary) {
-  const ClusterSnapshot& cluster = *summary.snapshot;
-  Footprints footprints = footprintsOf(cluster.inventory->services);
-  for (const auto& [name, deployed] : cluster.manifests) footprints[name] = footprintOf(*deployed);
-  if (std::ranges::none_of(footprints, [](const auto& one) { return one.second.memory > 0; }))
-    return {};
-  Occupancy occupancy = occupancyOf(cluster, footprints);
-  for (const auto& [name, placement] : summary.placed_unobserved)
-    for (const Placed& one : placement) occupancy.add(one);
-  std::optional<std::set<HostName>> relieved;
-  ClusterProblems problems;
-  for (const auto& [name, view] : cluster.hosts) {
-    const OccupiedHost& host = occupancy.host(name);
-    if (host.condition.is_down || !host.isOvercommitted()) continue;
-    if (!relieved) relieved = findRelievedHosts(summary, occupancy);
-    if (host.reserved.promised == 0 && !relieved->contains(name)) continue;
-    problems.push_back(
-        {.kind = ProblemKind::kOvercommitted,
-         .text =
-             fmt::format("has {} of memory, but its instances reserve {}",
-                         humanSize(host.condition.size.memory), humanSize(host.reserved.memory)),
-         .host = name.str(),
-         .next = relieved->contains(name) ? ops::forImbalance() : ops::forLackOfRoom(),
-         .alert = std::nullopt});
-  }
-  return problems;
+  return *summary.caches->overcommit.of(*summary.snapshot,
+                                        [&] { return findOvercommitProblems(summary); });
 }
 
 }  // namespace cctl::serve

@@ -2,9 +2,16 @@
 // together or do not meet its `place`, and a host whose memory is overcommitted.
 #pragma once
 
+#include "serve/core/placement_cache.h"
 #include "serve/core/problems.h"
 
 namespace cctl::serve {
+
+// Each of these takes a pass over all instances, and `overcommit` may plan a whole `rebalance`.
+struct CrowdingCaches {
+  PlacementCache<Occupancy> occupancy_for_advice;
+  PlacementCache<ClusterProblems> overcommit;
+};
 
 // Empty unless another host could take one of them.
 ClusterProblems crowdingOf(const ClusterSummary& summary, const ServiceName& name);

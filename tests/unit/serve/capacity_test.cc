@@ -127,6 +127,20 @@ TEST_CASE_FIXTURE(SizedCluster, "capacity: the answer is kept until something ch
     CHECK_MESSAGE(text.contains(line), line);
 }
 
+TEST_CASE_FIXTURE(SizedCluster, "capacity: a sample of a host does not plan a rebalance again") {
+  add("web", {"host1", "host1"}, kThreeGibibytes);
+  SummaryCache summaries(cluster.model());
+  CHECK(overcommitProblems(*summaries.current()).size() == 1);
+  cluster.model().updateHost(HostName("host4"), [](HostView& host) { host.figures.cpu = 1; });
+  const auto summary = summaries.current();
+  CHECK(summary->caches->overcommit.of(*summary->snapshot, [] { return ClusterProblems(); })
+            ->size() == 1);
+
+  cluster.model().updateHost(HostName("host1"),
+                             [](HostView& host) { host.figures.memory_total *= 2; });
+  CHECK(overcommitProblems(*summaries.current()).empty());
+}
+
 TEST_CASE_FIXTURE(SizedCluster,
                   "capacity: the only host of a service without failover is critical") {
   add("pair", {"host1", "host2"}, "");
