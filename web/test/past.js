@@ -7,7 +7,7 @@ import { json } from "node:stream/consumers";
 import { promisify } from "node:util";
 
 import { logIn } from "./browser.js";
-import { appears, button, card, confirm, dialog, page, runSteps } from "./steps.js";
+import { appears, button, card, checkAccessibility, confirm, dialog, page, runSteps } from "./steps.js";
 
 const { url, token, cli, steps, ...given } = await json(process.stdin);
 const DAY_S = 86_400;
@@ -198,6 +198,25 @@ const STEPS = {
     await tab.reload();
     await button("Log out", tab).waitFor();
     await tab.close();
+  },
+
+  async "show what the loss of a zone costs, and rebalance"() {
+    await open("hosts");
+    await appears("Not every zone can be lost.");
+    await appears(/Without zone a: api\/0, api\/1, notes\/0 would be down/);
+    await appears("Losing zone a would set the brake");
+    await checkAccessibility();
+
+    await button("Rebalance").click();
+    const { moves } = await ask("rebalance", "--dry-run");
+    assert.equal(moves.length, 1);
+    await appears(`Move ${moves[0].instance} from ${moves[0].from} to host3`, dialog);
+    await appears("Skipped notes/0: it is stateful.", dialog);
+    await confirm("Rebalance the hosts");
+    await appears(/Without zone a: notes\/0 would be down/);
+
+    await button("Rebalance").click();
+    await appears("No instance would change.", dialog);
   },
 
   async "drain a dead host, and keep its data"() {

@@ -452,9 +452,10 @@ Answer getHosts(const Call& call) {
   for (const HostView* host : hosts)
     if (page.wantsNext())
       page.add(hostJson(*summary->snapshot, *host, loads[host->name.str()], *capacity));
-  return page.response(
-      "hosts", {{"host_loss",
-                 summary->snapshot->master.loaded ? hostLossJson(capacity->critical) : Json()}});
+  const bool is_known = summary->snapshot->master.loaded;
+  return page.response("hosts",
+                       {{"host_loss", is_known ? hostLossJson(capacity->critical) : Json()},
+                        {"zone_loss", is_known ? zoneLossJson(capacity->zones) : Json()}});
 }
 
 Answer getHost(const Call& call) {

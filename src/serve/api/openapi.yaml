@@ -953,7 +953,7 @@ components:
         without_cpu_limit: {type: integer}
     HostPage:
       allOf: [{$ref: "#/components/schemas/Page"}]
-      required: [hosts, host_loss]
+      required: [hosts, host_loss, zone_loss]
       properties:
         hosts: {type: array, items: {$ref: "#/components/schemas/Host"}}
         host_loss:
@@ -973,6 +973,21 @@ components:
                   stuck: {type: array, items: {type: string}, description: Its instances that no host could take}
                   overcommitted: {type: array, items: {type: string}, description: Those whose new host would lack memory}
                   without_failover: {type: array, items: {type: string}, description: "If there are any, those of services that have no `failover` and no other host"}
+        zone_loss:
+          description: The same for the hosts with each value of a label that a service spreads over. Null until the master has read the registry.
+          type: [array, "null"]
+          items:
+            type: object
+            required: [label, value, can_be_lost, sets_brake, unplaced_memory, stuck, overcommitted, without_failover]
+            properties:
+              label: {type: string}
+              value: {type: string}
+              can_be_lost: {type: boolean}
+              sets_brake: {type: boolean, description: Failover would wait for an operator}
+              unplaced_memory: {type: integer, description: The bytes that the stuck and the overcommitted instances reserve}
+              stuck: {type: array, items: {type: string}, description: The instances that no host could take}
+              overcommitted: {type: array, items: {type: string}, description: Those whose new host would lack memory}
+              without_failover: {type: array, items: {type: string}, description: "Those of services that have no `failover`, and run nowhere else"}
     EndpointPage:
       allOf: [{$ref: "#/components/schemas/Page"}]
       required: [services]

@@ -165,6 +165,25 @@ class DeadHostTest(PastCase):
 
 
 @needs_node
+class RebalanceTest(PastCase):
+    def test_the_button_moves_an_instance_to_the_empty_zone(self):
+        text = Path(self.c.inventory, "cluster.yaml").read_text()
+        for host, zone in enumerate("aab", 1):
+            text = text.replace(f"host{host}: {{", f"host{host}: {{labels: {{zone: {zone}}}, ")
+        self.c.write("cluster.yaml", text)
+        sleeper = {"release": "none", "run": ["/bin/sleep", "9999"]}
+        self.describe("api", place={"group": "all", "count": 2, "spread": "zone"}, **sleeper)
+        self.describe("notes", place={"group": "pool", "count": 1}, stateful=True, **sleeper)
+        self.c.run("drain", "host3", "--yes")
+        for service in "api", "notes":
+            self.c.run("deploy", service)
+        self.c.run("undrain", "host3")
+        self.start_master()
+        self.follow(self.add_token("mover"), "show what the loss of a zone costs, and rebalance")
+        self.assertIn("host3", [self.host_of("api/0"), self.host_of("api/1")])
+
+
+@needs_node
 class ThreeMastersTest(PastCase):
     def test_oncall_acts_on_an_application_and_a_replica_set_through_a_follower(self):
         c = self.c

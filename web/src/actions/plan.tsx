@@ -2,7 +2,7 @@
 import type { Control, Operation, OperationResult } from "../api/types";
 import { Callout } from "../components/layout";
 import { failuresOf } from "../lib/exits";
-import { label, plural, progressText } from "../lib/format";
+import { label, listed, plural, progressText } from "../lib/format";
 import { type Action, ALREADY_ENDED } from "./action";
 
 const MAX_STEPS = 200;
@@ -42,6 +42,15 @@ function notesOf(result: OperationResult): string[] {
   ])];
 }
 
+/** Why a rebalance leaves instances where they are, with one note for each reason. */
+function stayingOf({ action, result }: Operation): string[] {
+  const byReason = new Map<string, string[]>();
+  for (const { instance, why } of action === "rebalance" ? result?.skipped ?? [] : []) {
+    byReason.set(why, [...byReason.get(why) ?? [], instance]);
+  }
+  return [...byReason].map(([why, instances]) => `Skipped ${listed(instances)}: ${why}.`);
+}
+
 export function Plan({ action, dryRun, controls }: { action: Action; dryRun: Operation; controls: Control[] }) {
   if (dryRun.summary === ALREADY_ENDED) return <Callout tone="info"><strong>{ALREADY_ENDED}.</strong></Callout>;
   const result = dryRun.result ?? {};
@@ -54,7 +63,7 @@ export function Plan({ action, dryRun, controls }: { action: Action; dryRun: Ope
   const isSame = result.previous_version === result.version;
   const goesBack = Boolean(action.options.interrupt) || (isSame && dryRun.action === "rollback");
   const origin = goesBack ? "Back to" : isSame ? "Stays at" : `${result.previous_version || "Not deployed"} →`;
-  const notes = [...notesOf(result), ...(succeeded && action.effect ? [action.effect] : [])];
+  const notes = [...notesOf(result), ...stayingOf(dryRun), ...(succeeded && action.effect ? [action.effect] : [])];
   return (
     <>
       {!succeeded && (

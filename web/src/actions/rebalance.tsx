@@ -8,7 +8,6 @@ const REBALANCE: Action = {
   path: "cluster/rebalance",
   options: {},
   fields: [],
-  effect: "Stateful and pinned instances stay where they are.",
 };
 
 export function RebalanceButton() {

@@ -267,6 +267,17 @@ export interface HostLoss {
   critical_hosts: { host: string; stuck: string[]; overcommitted: string[]; without_failover?: string[] }[];
 }
 
+export interface ZoneLoss {
+  label: string;
+  value: string;
+  can_be_lost: boolean;
+  sets_brake: boolean;
+  unplaced_memory: number;
+  stuck: string[];
+  overcommitted: string[];
+  without_failover: string[];
+}
+
 export interface HistoryEntry {
   service: string;
   number: number;
@@ -359,6 +370,8 @@ export interface OperationResult extends Effects {
   selected?: { instance: string; host: string }[];
   services?: ({ moves: { instance: string; from: string; to: string }[] } & Effects)[];
   stuck?: { why: string }[];
+  /** Of a rebalance. Other actions use this key for other things. */
+  skipped?: { instance: string; why: string }[];
   /** False if the moves in `services` are only those that the option `back` would make. */
   back?: boolean;
   /** Of a start, by service. */

@@ -87,3 +87,9 @@ export function ownNote({ note }: { note: string }): string {
   return note.replace(/(^|; )says: .*/s, "").split("; ")
     .filter((part) => !/^(last backup at |primary$|standby$)/.test(part)).join("; ");
 }
+
+/** "web/0, web/1", or the first ten "and 4 more". */
+export function listed(names: string[]): string {
+  const shown = names.slice(0, 10);
+  return shown.join(", ") + (names.length > shown.length ? ` and ${integer(names.length - shown.length)} more` : "");
+}

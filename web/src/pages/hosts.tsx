@@ -4,21 +4,21 @@ import { RebalanceButton } from "../actions/rebalance";
 import { pathOf, url } from "../api/client";
 import { anyChange } from "../api/live";
 import { useResource } from "../api/resource";
-import type { Host, HostLoss, Page } from "../api/types";
+import type { Host, HostLoss, Page, ZoneLoss } from "../api/types";
 import { Pager, Search } from "../components/controls";
 import { RecentEvents } from "../components/events";
 import { InstanceTable } from "../components/instances";
 import { Callout, Card, Empty, Fact, Facts, Loaded, PageHeader } from "../components/layout";
 import { Logs } from "../components/logs";
+import { HostLossAnswer, ZoneLossAnswer } from "../components/losses";
 import { ProblemsOf } from "../components/problems";
 import { Status } from "../components/status";
 import { UsageCharts } from "../components/usage";
-import { Age, HostLink, Meter, Tags } from "../components/values";
+import { Age, Meter, Tags } from "../components/values";
 import { bytes, integer } from "../lib/format";
 import { href, useOffset, useParameter } from "../lib/route";
 
 const PAGE_SIZE = 50;
-const CRITICAL_HOSTS_SHOWN = 10;
 const REFRESH = { on: anyChange, everyMs: 10_000 }; // new samples are not announced
 
 function roles(host: Host): string[] {
@@ -50,32 +50,6 @@ function reservedCpus(host: Host): string {
   return withUnlimited(`${host.cpus_reserved}${host.cpus > 0 ? ` of ${host.cpus}` : ""}`, host.without_cpu_limit);
 }
 
-function HostLossAnswer({ loss }: { loss: HostLoss }) {
-  if (loss.can_lose_any_host) {
-    return (
-      <Callout tone="good">
-        <strong>There is room to lose any one host.</strong> The others can take the instances that have{" "}
-        <code>failover</code>. Instances without it are not replaced.
-      </Callout>
-    );
-  }
-  const more = loss.critical_hosts.length - CRITICAL_HOSTS_SHOWN;
-  return (
-    <Callout tone="warn">
-      <strong>Not every host can be lost.</strong>
-      {loss.critical_hosts.slice(0, CRITICAL_HOSTS_SHOWN).map(({ host, stuck, overcommitted, without_failover }) => (
-        <div key={host}>
-          Without <HostLink host={host} />:
-          {stuck.length > 0 && ` no host could take ${stuck.join(", ")}.`}
-          {overcommitted.length > 0 && ` ${overcommitted.join(", ")} would overcommit a host's memory.`}
-          {without_failover && ` ${without_failover.join(", ")} would be down, for lack of failover.`}
-        </div>
-      ))}
-      {more > 0 && <div>And {integer(more)} more.</div>}
-    </Callout>
-  );
-}
-
 function HostRow({ host }: { host: Host }) {
   const measured = host.state === "up" && host.memory_total > 0;
   const meter = (used: number, total: number) =>
@@ -104,12 +78,13 @@ function HostRow({ host }: { host: Host }) {
 export function HostsPage() {
   const [q, setQ] = useParameter("q");
   const [offset, setOffset] = useOffset();
-  const hosts = useResource<Page<"hosts", Host> & { host_loss: HostLoss | null }>(
+  const hosts = useResource<Page<"hosts", Host> & { host_loss: HostLoss | null; zone_loss: ZoneLoss[] | null }>(
     url("hosts", { q, offset, limit: PAGE_SIZE }), REFRESH);
   return (
     <>
       <PageHeader title="Hosts"><RebalanceButton /></PageHeader>
       {hosts.data?.host_loss && <HostLossAnswer loss={hosts.data.host_loss} />}
+      {hosts.data?.zone_loss && <ZoneLossAnswer zones={hosts.data.zone_loss} />}
       <Card title={q ? "Matching hosts" : "All hosts"} note={hosts.data && integer(hosts.data.total)}
         tools={<Search label="Search hosts" value={q} onInput={setQ} />}>
         <Loaded from={hosts}>
