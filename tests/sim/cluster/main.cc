@@ -8,7 +8,8 @@
 //   cluster_sim images ...      any of these, with every service as a container image
 //   cluster_sim backups ...     `run` or `play`, with backups of `db` and with restores
 //   cluster_sim replica-set ...       the same, with a service whose primary changes
-//   cluster_sim health ...      `run` or `play`, with lapses, leaks and `undrain --back`
+//   cluster_sim health ...      `run` or `play`, with lapses, leaks, shards, `rebalance` and
+//                               `undrain --back`
 //   cluster_sim incidents ...   the same, with `scale`, drained instances and `--interrupt`
 //   cluster_sim batches ...     the same, with up to 12 instances of `web` in default batches
 //   cluster_sim paging ...      the same, with receivers of alerts that fail

@@ -129,6 +129,10 @@ constexpr Pattern kHealthPatterns[] = {
     {1, "$ undrain {h} --back"},
     {1, "$ drain {h}{o}; wait 9000; $ undrain {h}; wait 3000; $ rebalance"},
     {1, "$ rebalance"},
+    {1, "$ migrate web/0 {b}; wait 9000; $ migrate web/1 {b}; wait 9000; $ rebalance"},
+    {1, "$ migrate job/0 {b}; wait 3000; $ migrate job/1 {b}; wait 3000; $ rebalance"},
+    {1, "$ drain {b}; wait 9000; $ undrain {b}; wait 700; $ rebalance; wait 300; kill-command"},
+    {1, "$ stop job/1{o}; wait 3000; $ rebalance"},
 };
 
 constexpr Pattern kIncidentPatterns[] = {

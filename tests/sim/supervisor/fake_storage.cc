@@ -121,6 +121,7 @@ class FakeStorage final : public Storage {
     if (machine_.mutant == Mutant::kNeverRestarts)
       spec.restart.when = protocol::RestartWhen::kNever;
     if (machine_.mutant == Mutant::kRunsNoJob && spec.schedule) spec.schedule->cron = "0 0 29 2 *";
+    if (machine_.mutant == Mutant::kRetriesEveryJob) spec.job_retries = 1;
     if (machine_.mutant == Mutant::kIgnoresLiveness) spec.live.reset();
     return spec;
   }

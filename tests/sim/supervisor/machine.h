@@ -33,6 +33,7 @@ enum class Mutant {
   kNeverRestarts,
   kResumesNothing,
   kRunsNoJob,
+  kRetriesEveryJob,
   kIgnoresLiveness,
   kSavesRunningFiles,
   kForgetsBackupRecord,

@@ -32,6 +32,7 @@ constexpr Expectation kExpectations[] = {
     {Mutant::kTrustsPid, Invariant::kNoForeignSignal, "ignores start times"},
     {Mutant::kAnswersBeforeSync, Invariant::kStopLasts, "answers before the sync"},
     {Mutant::kNoStateInAnchor, Invariant::kNoRepeatedRun, "keeps no state in the anchor"},
+    {Mutant::kRetriesEveryJob, Invariant::kNoRepeatedRun, "retries a job without `retries`"},
     {Mutant::kCommandsSurvive, Invariant::kCommandDeadline, "lets commands survive it"},
     {Mutant::kNoSigkill, Invariant::kAnswered, "does not kill after the grace period"},
     {Mutant::kNeverRestarts, Invariant::kProgress, "never restarts a crashed process"},

@@ -1,6 +1,7 @@
 #include "sim/supervisor/oracle.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "sim/supervisor/machine.h"
 
@@ -40,9 +41,24 @@ void Oracle::onSpawn(const Process& process, std::optional<WallTime> due) {
           "a guest starts on data that may have moved");
   Instance& instance = instances_[process.id.ref];
   require(!instance.stopped, Invariant::kStopLasts, "a stopped instance has started");
-  require(!due || instance.job_runs.insert(*due).second, Invariant::kNoRepeatedRun,
-          "a job's run is repeated");
+  if (due && !instance.job_runs.insert(*due).second) checkRetry(process, *due);
+  if (process.role == Role::kProgram) instance.latest_program = process.run;
   runs_.insert(process.run);
+}
+
+// The backoff leaves time for one retry before the next run.
+void Oracle::checkRetry(const Process& process, WallTime due) {
+  Instance& instance = instances_[process.id.ref];
+  require(machine_.disk.specs.at(process.id).job_retries > 0 &&
+              instance.retried_runs.insert(due).second,
+          Invariant::kNoRepeatedRun, "a job's run is repeated");
+  const auto is_its_success = [&](const Entry& entry) {
+    return entry.run == instance.previous_program && hasStatus(entry) &&
+           entry.event.exit->exit_status == 0 && entry.event.exit->stopped_for.empty();
+  };
+  require(
+      instance.previous_program == 0 || std::ranges::none_of(machine_.disk.journal, is_its_success),
+      Invariant::kNoRepeatedRun, "a job's run is retried after its success");
 }
 
 void Oracle::onStartRequested(const protocol::InstanceRef& ref) {
@@ -71,6 +87,8 @@ void Oracle::onBoot() { boot_ = {machine_.now()}; }
 
 void Oracle::onAttempt(const GenerationId& id) {
   if (boot_) boot_->attempts.push_back(id);
+  Instance& instance = instances_[id.ref];
+  instance.previous_program = std::exchange(instance.latest_program, 0);
 }
 
 // Nothing that depends on it may have been started, if this is its first attempt and it is in time.
@@ -125,9 +143,13 @@ void Oracle::onMemoryLost() {
   const auto known = runsWith(machine_.disk.journal, is_new_boot ? isExit : isStart);
   for (const uint64_t run : runs_)
     if (!known.contains(run)) allowLostExit(run);
-  for (const InstanceRecord& record : machine_.disk.written.instances)
-    std::erase_if(instances_[record.ref].job_runs,
-                  [&](WallTime due) { return due > record.job.handled_until; });
+  for (const InstanceRecord& record : machine_.disk.written.instances) {
+    Instance& instance = instances_[record.ref];
+    std::erase_if(instance.job_runs, [&](WallTime due) { return due > record.job.handled_until; });
+    if (!record.job.retry_at) continue;
+    instance.retried_runs.clear();
+    instance.latest_program = 0;
+  }
 }
 
 }  // namespace cctl::shim::sim

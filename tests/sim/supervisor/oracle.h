@@ -2,6 +2,7 @@
 // supervisor.
 #pragma once
 
+#include <functional>
 #include <map>
 #include <optional>
 #include <set>
@@ -73,12 +74,18 @@ class Oracle {
     int start_requests = 0;
     bool stopped = false;
     std::set<WallTime> job_runs;
+    std::set<WallTime> retried_runs;
+    // The programs of its last two attempts; 0 if one has started none, or may be forgotten.
+    uint64_t previous_program = 0;
+    uint64_t latest_program = 0;
   };
 
   struct BootHistory {
     WallTime at;
     std::vector<GenerationId> attempts{};
   };
+
+  void checkRetry(const Process& process, WallTime due);
 
   const Machine& machine_;
   std::optional<BootHistory> boot_;

@@ -44,6 +44,7 @@ protocol::GenerationSpec randomSpec(Machine& machine, const GenerationId& id) {
   if (machine.oneIn(5)) spec.restart.memory_above = 1 << 20;
   if (spec.service == "job") {
     spec.schedule = {.cron = "*/2 * * * * *", .timeout = Millis(3'000)};
+    spec.job_retries = id.generation % 2;
     return spec;
   }
   spec.reload = command;
