@@ -11,14 +11,9 @@ GIB = 1 << 30
 
 
 class CapacityTest(FailureCase):
-    def set_memory(self, host, gibibytes):
-        kilobytes = gibibytes * GIB // 1024
-        self.c.bed.exec(host, "sh", "-ec", f"sed -E 's/^(MemTotal|MemFree|MemAvailable):.*/\\1: {kilobytes} kB/' "
-                        "/proc/meminfo >/etc/meminfo; mount --bind /etc/meminfo /proc/meminfo")
-
     def test_capacity_is_shown_and_a_failover_is_undone(self):
         for host, size in (1, 2), (2, 4), (3, 16):
-            self.set_memory(host, size)
+            self.c.set_memory(host, size)
         self.deploy("web", [1, 2, 3], count=1, more=FAILOVER + "limits: {memory: 6G, cpu: 0.5}\n")
         self.c.edit("web", "6G", "1G")  # only the deployed limit counts
         loss = {"can_lose_any_host": False,
@@ -48,7 +43,7 @@ class CapacityTest(FailureCase):
 
     def test_no_answer_or_advice_assumes_that_a_stateful_service_moves_freely(self):
         for host in 1, 2:
-            self.set_memory(host, 4)
+            self.c.set_memory(host, 4)
         self.deploy("db", [1, 2], count=1, more="stateful: true\nlimits: {memory: 3G}\n")
         self.c.web("pinned", place="{hosts: [host1]}", more="limits: {memory: 2G}\n")
         self.c.release("pinned", "1.0.0")
@@ -67,7 +62,7 @@ class CapacityTest(FailureCase):
     def test_a_deploy_takes_the_sizes_from_the_leader_and_a_saved_plan_keeps_its_host(self):
         self.cluster_yaml += "registry: {hosts: [host1]}\n"
         for host, size in (1, 4), (2, 8), (3, 16):
-            self.set_memory(host, size)
+            self.c.set_memory(host, size)
         self.deploy("first", [1, 2, 3], count=1, more="limits: {memory: 1G}\n")
         self.c.edit("first", "count: 1", "count: 2")
         saved = Path(self.c.inventory).parent / "plan.json"

@@ -300,6 +300,11 @@ class Cluster:
         return [json.loads(line) for line in self.run("-o", "jsonl", "events").stdout.splitlines()]
 
     # ---- hosts ----
+    def set_memory(self, host, gibibytes):
+        """Makes the host report this size, until its next boot."""
+        self.bed.exec(host, "sh", "-ec", f"sed -E 's/^(MemTotal|MemFree|MemAvailable):.*/\\1: {gibibytes << 20} kB/' "
+                      "/proc/meminfo >/etc/meminfo; mount --bind /etc/meminfo /proc/meminfo")
+
     def await_host(self, host):
         """Until it answers again, after a boot or a cut."""
         wait_for(lambda: self.run("ping", "-l", f"host{host}", check=None).returncode == 0, what=f"host{host}")
