@@ -14,6 +14,7 @@ class Options:
     only: tuple = ()  # parts of a bench by name; empty: all
     keep: bool = False  # leave the temporary directory
     seed: int | None = None  # for generated inputs; None: a new one
+    baseline: str | None = None  # the build directory of another release, to compare with
 
     def wants(self, part: str) -> bool:
         return not self.only or part in self.only

@@ -45,6 +45,8 @@ def parse(arguments):
     parser.add_argument("--strict", action="store_true", help="a missed target is a failure")
     parser.add_argument("--keep", action="store_true", help="keep the temporary directory")
     parser.add_argument("--seed", type=int, help="for generated inputs; default: a new one")
+    parser.add_argument("--baseline", metavar="DIR", type=os.path.abspath,
+                        help="a build of another release; `connect` compares its links with ours")
     parsed = parser.parse_args(arguments)
     unknown = [n for n in parsed.names if n not in names()]
     if unknown:
@@ -83,7 +85,8 @@ def main(arguments):
             print(f"{name:12} {load(name).ABOUT}")
         return 0
     options = figures.Options(os.path.abspath(parsed.build), parsed.quick,
-                              tuple(filter(None, parsed.only.split(","))), parsed.keep, parsed.seed)
+                              tuple(filter(None, parsed.only.split(","))), parsed.keep, parsed.seed,
+                              parsed.baseline)
     done = {}
     for name in parsed.names or names():
         done[name] = run_one(load(name), options, arguments)

@@ -1,5 +1,6 @@
 """A link beside HAProxy in TCP mode and a direct connection, from one test host to others."""
 
+import contextlib
 import os
 import re
 import resource
@@ -7,6 +8,7 @@ import shutil
 import statistics
 import subprocess
 import tempfile
+from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -158,22 +160,50 @@ def power_loss(setup: Setup, options: Options) -> list[Figure]:
                    target="none", limit=0)]
 
 
-def run(options: Options) -> list[Figure]:
-    directory = Path(tempfile.mkdtemp(prefix="clusterctl-bench-"))
-    cluster = Cluster(options.build, directory)
-    parts = options.only or ("memory", "speed", "loss")
+def against_baseline(setup: Setup, baseline: Setup, options: Options) -> list[Figure]:
+    """Each round runs both links, in alternating order, so that a drift of the machine affects both alike."""
+    rounds, seconds = (2, 0.5) if options.quick else (16, 1.0)
     found = []
+    for name, mode, count, unit, size in SPEEDS:
+        rates: dict[Setup, list[float]] = {setup: [], baseline: []}
+        for turn in range(rounds):
+            for one in (setup, baseline) if turn % 2 else (baseline, setup):
+                done = numbers_from(one.client(one.ours, "single", mode, count, seconds))[0]
+                rates[one].append(done / size / seconds)
+        shares = [100 * ours / theirs for ours, theirs in zip(rates[setup], rates[baseline])]
+        low, median, high = statistics.quantiles(shares)
+        ours, theirs = map(statistics.median, rates.values())
+        found.append(Figure(f"{name} per second, against the baseline", "%", median, target="at least 97%", limit=97,
+                            more_is_better=True,
+                            notes=[f"quartiles {low:.0f}% and {high:.0f}%; {ours:.2f} and {theirs:.2f} {unit}"]))
+    return found
+
+
+@contextlib.contextmanager
+def running(build: str, options: Options) -> Iterator[Setup]:
+    directory = Path(tempfile.mkdtemp(prefix="clusterctl-bench-"))
+    cluster = Cluster(build, directory)
     try:
         with cluster.running():
-            setup = Setup(cluster)
-            if "memory" in parts:
-                found.append(memory(setup, "memory (PSS), idle", 1, 0))
-                found.append(memory(setup, f"memory (PSS), {HELD:,} connections", 20, HELD))
-            if "speed" in parts:
-                found += speed(setup, options)
-            if "loss" in parts:
-                found += power_loss(setup, options)
+            yield Setup(cluster)
     finally:
         if not options.keep:
             shutil.rmtree(directory)
+
+
+def run(options: Options) -> list[Figure]:
+    if "baseline" in options.only and not options.baseline:
+        raise ValueError("the part `baseline` needs --baseline DIR")
+    found = []
+    with running(options.build, options) as setup:
+        if options.wants("memory"):
+            found.append(memory(setup, "memory (PSS), idle", 1, 0))
+            found.append(memory(setup, f"memory (PSS), {HELD:,} connections", 20, HELD))
+        if options.wants("speed"):
+            found += speed(setup, options)
+        if options.baseline and options.wants("baseline"):
+            with running(options.baseline, options) as baseline:
+                found += against_baseline(setup, baseline, options)
+        if options.wants("loss"):
+            found += power_loss(setup, options)
     return found
