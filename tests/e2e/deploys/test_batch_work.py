@@ -2,8 +2,10 @@
 
 import unittest
 
+from ci_runner import Runner
 from failover_case import FAILOVER, FailureCase
 from harness import SharedCluster, variants, wait_for
+from serve_harness import Master
 
 # Its first attempt fails if it is shard 1, and every attempt waits for the file `go`.
 SHARD = """#!/bin/sh
@@ -88,6 +90,27 @@ class BatchWork(SharedCluster):
         self.release_runs("late")
         self.c.run("start", "late", "--now")
         self.assertEqual(self.problems("late"), [])
+
+
+class JobTokens(SharedCluster):
+    HOSTS = 1
+
+    def test_a_token_runs_a_job_and_passes_arguments_only_if_it_may_edit_run(self):
+        self.c.manifest("say", "service: say\nplace: {hosts: [host1]}\nuser: nobody\nrelease: none\n"
+                               "run: [/bin/echo, said]\nschedule: '0 0 1 1 *'\n")
+        self.c.run("deploy", "say")
+        master = self.enterContext(Master(self.c))
+        master.await_leader()
+
+        def runner(name, *options):
+            return Runner(self.c.directory, master.url, self.c.run("token", "add", name, *options).stdout.strip())
+
+        plain = runner("plain", "--role", "deploy", "--service", "say")
+        self.assertIn("said", plain.run("start", "say", "--now").stdout)
+        self.assertIn("may not pass arguments", plain.run("start", "say", "--now", "--", "more", check=77).stderr)
+        editor = runner("editor", "--role", "deploy", "--service", "say", "--settings")
+        self.assertIn("said more", editor.run("start", "say", "--now", "--", "more").stdout)
+        self.assertIn("nothing to move", runner("mover", "--role", "operate").run("rebalance", "--yes").stdout)
 
 
 class JobFailover(FailureCase):

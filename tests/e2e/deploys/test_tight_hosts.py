@@ -95,7 +95,8 @@ class TightHosts(Scenarios):
         self.assertEqual(self.pids("web"), pids)
         self.assertEqual([one["spread"] for one in self.c.endpoints("web")], ["a", "a"])
         self.assertIn("migrate web/", self.problems()["crowded"]["next"][0]["command"])
-        self.c.run("rebalance", "web", "--yes")
+        self.c.write("../book.yaml", "play: p\nsteps: [{rebalance: {service: web}}]\n")
+        self.c.run("play", f"{self.c.directory}/book.yaml", "--yes")
         self.assertEqual(self.hosts("web"), ["host2", "host3"])
 
     def test_a_rollout_goes_zone_by_zone(self):

@@ -29,6 +29,9 @@ class LinkZones(SharedCluster):
     def answers(self, count):
         return collections.Counter(self.c.bed.exec(1, "/usr/bin/python3", "-S", "-c", ASK, str(count)).stdout.split())
 
+    def link_of_host1(self):
+        return self.c.json("status", "search", "--limit", "host1")["hosts"][0]["links"][0]
+
     def test_connections_stay_in_their_zone_while_it_answers(self):
         text = Path(self.c.inventory, "cluster.yaml").read_text()
         for host, zone in enumerate("abc", 1):
@@ -51,7 +54,9 @@ class LinkZones(SharedCluster):
         wait_for(lambda: self.answers(1) == {"host1": 1}, what="the return to the zone")
 
         self.c.bed.exec(1, "touch", "/tmp/sick")
-        self.assertIn(self.answers(200)["failed"], range(1, 20))
+        failed = self.answers(200)["failed"]
+        self.assertIn(failed, range(1, 20))
+        wait_for(lambda: self.link_of_host1()["failed"] == failed, what="the count of failed connections")
 
 
 if __name__ == "__main__":

@@ -104,6 +104,10 @@ TEST_CASE("compose: numbers, escapes and comments mean what they do in Compose")
   CHECK(project.render("a").argv == Words{"a\nb"});
 }
 
+TEST_CASE("compose: a reservation of memory becomes limits.reserve") {
+  Imported("services: {a: {image: a, mem_reservation: 512m}}").has("a", "reserve: 512M");
+}
+
 TEST_CASE("compose: lines may end in a carriage return alone") {
   Imported("services:\r  a: {image: a, env_file: e}\r", {{"e", "A=1\rB=2\r"}})
       .has("a", "A: 1\n  B: 2");

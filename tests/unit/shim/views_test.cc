@@ -106,6 +106,9 @@ TEST_CASE("view text: Prometheus has all, with labels; plain has lines; a port t
   CHECK((*groups)[0]["labels"]["instance"] == "web/0");
   CHECK((*groups)[0]["labels"]["team"] == "x\"y");
   CHECK((*groups)[0]["labels"]["__meta_clusterctl_state"] == "draining");
+  ShownService zoned = web;
+  zoned.endpoints[0].spread = "a";
+  CHECK(viewText(view, "demo", {zoned}).contains("__meta_clusterctl_spread"));
   view.port = "none";
   CHECK(viewText(view, "demo", {web}) == "[]\n");
   view.port = "";
