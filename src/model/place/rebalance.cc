@@ -7,14 +7,16 @@
 #include <queue>
 #include <string>
 #include <tuple>
+#include <unordered_map>
+#include <utility>
 
 #include "model/config/master_service.h"
 
 namespace cctl {
 namespace {
 
-constexpr double kToleratedGap =
-    0.1 + 1e-9;  // between two shares; exactly ten points are tolerated
+// Between two shares. Exactly ten points are tolerated.
+constexpr double kToleratedGap = 0.1 + 1e-9;
 
 // In this order, a move changes no load of an earlier kind.
 enum class LoadKind { kMemory, kCpu, kInstances };
@@ -45,14 +47,19 @@ using HostsByLoad = std::set<std::pair<double, size_t>>;
 struct TargetPool {
   LoadKind kind = LoadKind::kInstances;
   std::map<std::string, HostsByLoad> by_value{};
-  std::map<size_t, const std::string*> values{};  // by the host's position
+  std::vector<const std::string*> values{};  // by the host's position; null outside the place
 };
+
+// A value of `spread`, and a crowding there. Instances of one service that agree in both find the
+// same targets, or fewer if their host has a lower load.
+using TargetSearch = std::pair<const std::string*, Crowding>;
 
 struct BalancedService {
   Footprint footprint{};
   TargetPool* pool = nullptr;
   std::unique_ptr<HostChooser> chooser{};
-  int round = 0;  // of its latest move
+  int round = 0;                        // of its latest move
+  std::vector<TargetSearch> in_vain{};  // in this sweep
 };
 
 struct BalancedInstance {
@@ -111,8 +118,6 @@ class Rebalancer {
 
  private:
   enum class Aim { kSpread, kLoad };
-  // Instances that agree in this find the same targets, or fewer if their host has a lower load.
-  using Search = std::tuple<size_t, const std::string*, Crowding>;
 
   TargetPool& poolFor(const Manifest& manifest, LoadKind kind) {
     const Place& place = manifest.place;
@@ -120,6 +125,7 @@ class Rebalancer {
     TargetPool& pool = found->second;
     if (!is_new) return pool;
     pool.kind = kind;
+    pool.values.resize(hosts_.size());
     for (const HostName& name : eligibleHosts(inventory_, manifest)) {
       const auto position = positions_.find(name);
       if (position == positions_.end()) continue;
@@ -137,33 +143,49 @@ class Rebalancer {
 
   // Moves instances off the fullest host first, so that few move twice.
   void sweep(LoadKind kind, Aim aim) {
+    if (std::ranges::none_of(pools_, [&](const auto& one) { return one.second.kind == kind; }))
+      return;
     std::priority_queue<std::pair<double, size_t>> fullest;
     const auto enqueue = [&](size_t host) {
       const std::optional<double> load = loadOf(*hosts_[host].occupied, kind);
       if (load || aim == Aim::kSpread) fullest.emplace(load.value_or(0), host);
     };
     for (size_t host = 0; host < hosts_.size(); ++host) enqueue(host);
-    std::set<Search> in_vain;
+    for (BalancedService& service : services_) service.in_vain.clear();
     while (!fullest.empty()) {
       const size_t host = fullest.top().second;
       fullest.pop();
-      if (moveOneOff(host, kind, aim, in_vain)) enqueue(host);
+      if (aim == Aim::kLoad && !hasLighterTarget(host, kind)) continue;
+      if (moveOneOff(host, kind, aim)) enqueue(host);
     }
   }
 
-  bool moveOneOff(size_t from, LoadKind kind, Aim aim, std::set<Search>& in_vain) {
+  // Most hosts have none, so a sweep need not try their instances.
+  bool hasLighterTarget(size_t from, LoadKind kind) const {
+    const double own_load = loadOf(*hosts_[from].occupied, kind).value_or(0);
+    const double ceiling = highestTargetLoad(from, kind, own_load);
+    for (const auto& [key, pool] : pools_)
+      if (pool.kind == kind && pool.values[from] != nullptr)
+        for (const auto& [value, listed] : pool.by_value)
+          if (!listed.empty() && listed.begin()->first < ceiling) return true;
+    return false;
+  }
+
+  bool moveOneOff(size_t from, LoadKind kind, Aim aim) {
     const BalancedHost& host = hosts_[from];
     for (size_t i = 0; i < host.movable.size(); ++i) {
       BalancedService& service = services_[host.movable[i].service];
       if (service.pool->kind != kind) continue;
-      const auto value = service.pool->values.find(from);
-      if (value == service.pool->values.end()) continue;  // `apply` moves it into its place
+      const std::string* value = service.pool->values[from];
+      if (value == nullptr) continue;  // `apply` moves it into its place
       service.chooser->consider(host.name);
       Crowding here = service.chooser->crowdingAt(host.name);
       --here.on_label;
       --here.on_host;
-      const Search search{host.movable[i].service, value->second, here};
-      if ((aim == Aim::kSpread && here == Crowding()) || in_vain.contains(search)) continue;
+      const TargetSearch search{value, here};
+      if ((aim == Aim::kSpread && here == Crowding()) ||
+          std::ranges::contains(service.in_vain, search))
+        continue;
       service.chooser->remove(host.name);
       const std::optional<size_t> to = findTarget(service, from, here, aim);
       service.chooser->add(host.name);
@@ -171,7 +193,7 @@ class Rebalancer {
         move(from, i, *to, aim);
         return true;
       }
-      in_vain.insert(search);
+      service.in_vain.push_back(search);
     }
     return false;
   }
@@ -254,7 +276,7 @@ class Rebalancer {
   const Inventory& inventory_;
   Occupancy occupancy_;
   std::vector<BalancedHost> hosts_;  // the open ones
-  std::map<HostName, size_t> positions_;
+  std::unordered_map<HostName, size_t> positions_;
   std::map<std::tuple<std::string, std::string, LoadKind>, TargetPool> pools_;
   std::vector<BalancedService> services_;
   std::vector<RebalanceMove> moves_;

@@ -213,9 +213,22 @@ struct HostChooser::Table {
   std::vector<const PlaceRuleRow*> rankings{};
   std::vector<PlaceCandidate> candidates{};
   std::map<HostName, size_t> positions{};
-  std::map<HostName, int> by_host{};  // the instances of the service
+  struct OwnCount {
+    int on_host;
+    int* on_label;  // in `by_label`
+  };
+  std::map<HostName, OwnCount> by_host{};  // the instances of the service
   std::map<std::string, int> by_label{};
   std::vector<ServiceName> unwanted{};
+
+  // Reads the host's label only once, because that is a search among all hosts.
+  OwnCount& countOf(const PlaceInput& input, const HostName& host) {
+    const auto [found, is_new] = by_host.try_emplace(host, OwnCount{0, nullptr});
+    if (is_new)
+      found->second.on_label =
+          &by_label[labelOf(input.inventory, host, input.manifest.place.spread)];
+    return found->second;
+  }
 
   void addRows(const PlaceInput& input) {
     const Place& place = input.manifest.place;
@@ -231,13 +244,13 @@ struct HostChooser::Table {
 
   void addCandidate(const PlaceInput& input, const HostName& name) {
     if (!positions.try_emplace(name, candidates.size()).second) return;
-    candidates.push_back(
-        {.name = name,
-         .host = &input.occupancy.host(name),
-         .own = &by_host[name],
-         .on_label = &by_label[labelOf(input.inventory, name, input.manifest.place.spread)],
-         .is_avoided = input.avoided.contains(name),
-         .lacks_secret = input.without_secrets.contains(name)});
+    const OwnCount& own = countOf(input, name);
+    candidates.push_back({.name = name,
+                          .host = &input.occupancy.host(name),
+                          .own = &own.on_host,
+                          .on_label = own.on_label,
+                          .is_avoided = input.avoided.contains(name),
+                          .lacks_secret = input.without_secrets.contains(name)});
     readRecorded(input.occupancy, candidates.back());
   }
 
@@ -338,8 +351,9 @@ HostChooser::HostChooser(PlaceInput input, const Placement& own, WithoutHosts)
 HostChooser::~HostChooser() = default;
 
 void HostChooser::count(const HostName& host, int change) {
-  table_->by_host[host] += change;
-  table_->by_label[labelOf(input_.inventory, host, input_.manifest.place.spread)] += change;
+  Table::OwnCount& own = table_->countOf(input_, host);
+  own.on_host += change;
+  *own.on_label += change;
 }
 
 void HostChooser::consider(const HostName& host) { table_->addCandidate(input_, host); }
@@ -418,7 +432,7 @@ Crowding HostChooser::crowdingAt(const HostName& host) const {
     return {*one->on_label, *one->own, countUnwanted(table_->applicant, *one->host)};
   const auto own = table_->by_host.find(host);
   return {countOnLabel(labelOf(input_.inventory, host, input_.manifest.place.spread)),
-          own != table_->by_host.end() ? own->second : 0,
+          own != table_->by_host.end() ? own->second.on_host : 0,
           countUnwanted(table_->applicant, input_.occupancy.host(host))};
 }
 
