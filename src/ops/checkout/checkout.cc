@@ -36,14 +36,6 @@ std::set<std::string> filesOfServices(const Inventory& inventory,
   return names;
 }
 
-// Whether a secret comes only from environment variables. Such a secret is the same in all jobs of
-// a pipeline, whereas each runner has its own files and programs.
-bool isFromEnvironment(const SecretSource& source) {
-  return source.kind == SecretSource::Kind::kEntry
-             ? std::ranges::all_of(source.collections, isFromEnvironment)
-             : source.kind == SecretSource::Kind::kEnv;
-}
-
 std::string cleanCommit(Operation& operation) {
   const Result<GitCommit>& own = inventoryCommit(operation);
   return own && !own->uncommitted ? own->id : "";
@@ -563,14 +555,9 @@ Result<ChangesOfOthers> findReplacedSecrets(Operation& operation, const ServiceN
   ChangesOfOthers changes;
   if (outdated.empty() || manifest == nullptr) return changes;
   const SecretSources sources = neededSecrets(operation.inventory(), *manifest);
-  for (const auto& [name, known] : outdated) {
-    // Whoever has replaced it in a file or a vault has put it back on purpose. But their older
-    // shell still has the old value, whereas the jobs of a pipeline share their variables.
-    const bool is_of_shell = sources.contains(name) && isFromEnvironment(sources.at(name));
-    if (is_of_shell ? !known.isByPipeline(operation.identity)
-                    : !known.isByPerson(operation.identity))
+  for (const auto& [name, known] : outdated)
+    if (!mayRestoreSecret(operation, sources.contains(name) ? &sources.at(name) : nullptr, known))
       changes[name] = changeText(name, known);
-  }
   return changes;
 }
 

@@ -7,7 +7,8 @@
 // 1. Outside a rollout, the deployed spec wins (plan/targets.h).
 // 2. A colleague's change is undone only by `apply --set`. An operator's own change is also undone
 //    by a command that is about that file, which says so.
-// 3. The checkout's git history tells an outdated file from a revert (unseen_changes.h).
+// 3. The checkout's git history tells an outdated file from a revert (unseen_changes.h). One
+//    function decides that for files, secrets and code (outdated.h).
 // 4. A master has no checkout. Its bundle wins, unless the deployed settings are newer
 //    (settings_marks.h), or a CI job sends its own (job_settings.h).
 //

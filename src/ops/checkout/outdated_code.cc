@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "ops/checkout/outdated.h"
+
 namespace cctl::ops {
 
 bool Deployer::isSameAs(const Deployer& other) const {
@@ -17,8 +19,12 @@ std::optional<Deployer> findOvertaker(const CheckoutCode& own, const RunningCode
   if (running.rollouts.empty() || own.head.id == running.commit.id) return std::nullopt;
   const Deployer& last = running.rollouts.back().by;
   const bool has_run = std::ranges::contains(running.rollouts, own.version, &PastRollout::version);
-  const bool is_behind = own.is_ancestor || (has_run && own.head.at < running.commit.at);
-  return is_behind && !last.isSameAs(own.by) ? std::optional(last) : std::nullopt;
+  const bool is_replaced = has_run && own.head.at < running.commit.at;
+  const CheckoutFacts facts{.part = CheckoutPart::kCode,
+                            .content = is_replaced ? ContentAge::kReplaced : ContentAge::kNew,
+                            .is_same_operator = last.isSameAs(own.by),
+                            .is_behind = [&] { return own.is_ancestor; }};
+  return judgeCheckout(facts) == CheckoutVerdict::kOutdated ? std::optional(last) : std::nullopt;
 }
 
 }  // namespace cctl::ops

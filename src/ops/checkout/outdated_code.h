@@ -1,4 +1,4 @@
-// Decides whether `deploy` without a version would replace a colleague's newer code. Pure.
+// Turns the commits of a checkout and of past rollouts into the facts of outdated.h. Pure.
 #pragma once
 
 #include <optional>
@@ -38,8 +38,7 @@ struct RunningCode {
   std::vector<PastRollout> rollouts{};  // oldest first, so the last one has brought this commit
 };
 
-// The operator whose later commit the checkout would replace; nullopt if it may go ahead. A head
-// that has never run, and is no known ancestor, may be a squashed merge or a rebase of that commit.
+// The operator whose later commit the checkout would replace; nullopt if it may go ahead.
 std::optional<Deployer> findOvertaker(const CheckoutCode& own, const RunningCode& running);
 
 }  // namespace cctl::ops

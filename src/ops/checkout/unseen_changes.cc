@@ -10,6 +10,7 @@
 #include "model/parse/merge.h"
 #include "ops/checkout/git.h"
 #include "ops/checkout/inventory_commit.h"
+#include "ops/checkout/outdated.h"
 #include "ops/checkout/past_inventories.h"
 
 namespace cctl::ops {
@@ -68,14 +69,55 @@ bool isAccepted(Operation& operation, const std::string& name, const ContentHist
 bool hasDiverged(Operation& operation, const DigestKey& key, const std::string& name,
                  const ContentHistory& known) {
   const std::string person = known.by.substr(0, known.by.find(" ("));
-  if (known.digest.empty() || !name.starts_with(kInventoryFolder) || mayUndo(operation, known) ||
+  if (known.digest.empty() ||
       (known.commit.empty() && person.ends_with("@" + operation.identity.machine)) ||
-      !inventoryCommit(operation) || inventoryCommit(operation)->id == known.commit ||
-      hasSeenChange(operation, name, known) || isAccepted(operation, name, known))
+      !inventoryCommit(operation) || inventoryCommit(operation)->id == known.commit)
     return false;
   const std::vector<CommittedVersion> versions = committedVersionsOf(operation, key, name);
   return !versions.empty() &&
          std::ranges::count(versions, known.digest, &CommittedVersion::digest) == 0;
+}
+
+bool isBehindChange(Operation& operation, const ContentHistory& known) {
+  if (known.commit.empty()) return false;
+  const Result<GitCommit>& own = inventoryCommit(operation);
+  if (!own || own->id == known.commit) return false;
+  CheckoutState& state = *operation.checkout;
+  const std::lock_guard lock(state.mutex);
+  const auto [answer, is_new] = state.is_behind.try_emplace(known.commit);
+  if (is_new) answer->second = gitIsBehind(operation.inventory(), known.commit, operation.cancel);
+  return answer->second;
+}
+
+// Whether a secret comes only from environment variables. Such a secret is the same in all jobs of
+// a pipeline, whereas each runner has its own files and programs.
+bool isFromEnvironment(const SecretSource& source) {
+  return source.kind == SecretSource::Kind::kEntry
+             ? std::ranges::all_of(source.collections, isFromEnvironment)
+             : source.kind == SecretSource::Kind::kEnv;
+}
+
+// Who has made the change. The result refers to both arguments.
+CheckoutFacts factsOfAuthor(Operation& operation, const ContentHistory& known) {
+  return {.is_same_operator = known.isByPerson(operation.identity),
+          .is_same_pipeline = known.isByPipeline(operation.identity),
+          .is_behind = [&operation, &known] { return isBehindChange(operation, known); }};
+}
+
+CheckoutVerdict judgeContent(Operation& operation, const DigestKey& key, const std::string& name,
+                             const ContentHistory& known, const std::string& digest) {
+  const bool is_new = isNewContent(known, digest);
+  if (digest == known.digest || (is_new && digest.empty())) return CheckoutVerdict::kApplies;
+  CheckoutFacts facts = factsOfAuthor(operation, known);
+  if (!name.starts_with(kInventoryFolder)) facts.part = CheckoutPart::kStoredSecret;
+  facts.content = is_new ? ContentAge::kNew : ContentAge::kReplaced;
+  facts.has_change = [&] {
+    return hasSeenChange(operation, name, known) ||
+           (!is_new && isProvenRevert(operation, key, name, known, digest));
+  };
+  facts.edits_other_base = [&] { return hasDiverged(operation, key, name, known); };
+  if (isAccepted(operation, name, known)) facts.keys = ChangedKeys::kKept;
+  return judgeCheckout(facts);
 }
 
 }  // namespace
@@ -104,15 +146,16 @@ bool hasSeenChange(Operation& operation, const std::string& name, const ContentH
 }
 
 bool mayUndo(Operation& operation, const ContentHistory& known) {
-  if (known.isByPipeline(operation.identity)) return true;
-  if (!known.isByPerson(operation.identity)) return false;
-  const Result<GitCommit>& own = inventoryCommit(operation);
-  if (known.commit.empty() || !own || own->id == known.commit) return true;
-  CheckoutState& state = *operation.checkout;
-  const std::lock_guard lock(state.mutex);
-  const auto [answer, is_new] = state.is_behind.try_emplace(known.commit);
-  if (is_new) answer->second = gitIsBehind(operation.inventory(), known.commit, operation.cancel);
-  return !answer->second;
+  return ownsChange(factsOfAuthor(operation, known));
+}
+
+bool mayRestoreSecret(Operation& operation, const SecretSource* source,
+                      const ContentHistory& known) {
+  CheckoutFacts facts = factsOfAuthor(operation, known);
+  facts.part = source != nullptr && isFromEnvironment(*source) ? CheckoutPart::kShellSecret
+                                                               : CheckoutPart::kStoredSecret;
+  facts.content = ContentAge::kReplaced;
+  return judgeCheckout(facts) != CheckoutVerdict::kOutdated;
 }
 
 bool isNewContent(const ContentHistory& known, const std::string& digest) {
@@ -121,17 +164,12 @@ bool isNewContent(const ContentHistory& known, const std::string& digest) {
 
 ContentHistories findUnseenChanges(Operation& operation, const DigestKey& key,
                                    const ContentMemory& memory, const ContentDigests& digests) {
-  ContentHistories found = findSuperseded(memory, digests);
-  std::erase_if(found, [&](const auto& one) {
-    const auto& [name, known] = one;
-    return hasSeenChange(operation, name, known) ||
-           isProvenRevert(operation, key, name, known, digests.at(name));
-  });
+  ContentHistories found;
   for (const auto& [name, digest] : digests)
     if (const auto known = memory.entries.find(name);
-        known != memory.entries.end() && isNewContent(known->second, digest) && !digest.empty() &&
-        hasDiverged(operation, key, name, known->second))
-      found[name] = known->second;
+        known != memory.entries.end() &&
+        judgeContent(operation, key, name, known->second, digest) != CheckoutVerdict::kApplies)
+      found.insert(*known);
   return found;
 }
 

@@ -5,6 +5,7 @@
 #include "model/config/spec_difference.h"
 #include "model/core/utf8.h"
 #include "ops/artifacts/specs.h"
+#include "ops/checkout/outdated.h"
 #include "ops/state/open_change.h"
 
 namespace cctl::ops {
@@ -14,6 +15,11 @@ struct KeyComparison {
   bool knows_change = false;
   bool keeps_all = true;
   std::vector<std::string> set_back{};
+
+  ChangedKeys summary() const {
+    if (!set_back.empty()) return ChangedKeys::kSetBack;
+    return knows_change && keeps_all ? ChangedKeys::kKept : ChangedKeys::kUnknown;
+  }
 };
 
 SettingValues editedKeys(const Spec& before, const Spec& after) {
@@ -66,12 +72,16 @@ Result<ChangesOfOthers> findUndoneChanges(Operation& operation, const Inventory&
   KeyComparison keys;
   for (const ServiceName& process : inventory.processesOf(application))
     if (!compareKeys(operation, inventory, process, keys)) return undone;
-  if (!edit->has_history && !keys.set_back.empty()) {
+  const CheckoutFacts facts{.content = ContentAge::kNew,
+                            .edits_other_base = [&] { return undone.contains(file); },
+                            .has_full_history = edit->has_history,
+                            .keys = keys.summary()};
+  if (judgeCheckout(facts) == CheckoutVerdict::kApplies) {
+    if (facts.keys == ChangedKeys::kKept) acceptEdit(operation, file, *edit);
+    undone.erase(file);
+  } else if (facts.keys == ChangedKeys::kSetBack && !edit->has_history) {
     undone[file] = fmt::format("{}: yours sets `{}` back; {}", edit->change,
                                fmt::join(keys.set_back, "`, `"), edit->advice);
-  } else if (keys.knows_change && keys.keeps_all) {
-    acceptEdit(operation, file, *edit);
-    undone.erase(file);
   }
   return undone;
 }

@@ -11,6 +11,26 @@ from repositories import Repository
 COLLEAGUE = ["unshare", "--uts", "sh", "-c", 'hostname laptop; exec "$@"', "sh"]
 FIRST = {"A": "old", "B": "old"}
 FIXED = {"A": "fixed", "B": "old"}
+USES_KEY = {"TOKEN": "{{secret.key}}"}
+
+# The exit codes of a full clone, a shallow one and a copy without git, after a fix was deployed from a branch.
+# Code needs git, and a secret's value is in no commit.
+CLONES = "full", "shallow", "none"
+TABLE = {
+    #                            by another  by the same operator
+    "manifest": {"behind":      ((7, 7, 7), (7, 0, 0)),
+                 "branch":      ((7, 7, 7), (7, 0, 0)),
+                 "rebase":      ((0, 0, 0), (0, 0, 0)),
+                 "squash":      ((0, 0, 0), (0, 0, 0)),
+                 "revert":      ((0, 7, 7), (0, 0, 0))},
+    "code": {"behind":          ((7, 7), (0, 0)),
+             "branch":          ((0, 0), (0, 0)),
+             "rebase":          ((0, 0), (0, 0)),
+             "squash":          ((0, 0), (0, 0)),
+             "revert":          ((0, 0), (0, 0))},
+    "shell secret": {"behind":  ((7, 7, 7), (7, 7, 7))},
+    "stored secret": {"behind": ((7, 7, 7), (0, 0, 0))},
+}
 
 
 class Checkouts(SharedCluster):
@@ -60,19 +80,50 @@ class Checkouts(SharedCluster):
         return clone.run("--dry-run", "apply", self.name, check=check)
 
 
-class Manifests(Checkouts):
-    def test_an_edit_is_outdated_if_it_lacks_the_fix_of_another(self):
-        for is_colleague in True, False:
-            self.begin(is_colleague)
-            clones = {kind: self.clone(kind) for kind in ("full", "shallow", "none")}
-            self.apply_fix()
-            for kind, clone in clones.items():
-                with self.subTest(kind, colleague=is_colleague):
-                    is_behind = is_colleague or kind == "full"  # only git shows that a login is behind itself
-                    self.dry_apply(clone, FIRST, check=7 if is_behind else 0)
-                    self.dry_apply(clone, {**FIRST, "B": "new"}, check=7 if is_behind else 0)
-                    self.assertNotIn("undoes", self.dry_apply(clone, {**FIXED, "B": "new"}, check=0).stderr)
+class Table(Checkouts):
+    def check(self, part, command, fix, **keys):
+        """`fix` edits the origin. Each history is a branch of it, which the clones check out."""
+        for column, is_colleague in enumerate((True, False)):
+            self.begin(is_colleague, **keys)
+            self.origin.git("switch", "-c", "topic")
+            fix()
+            self.origin.commit()
+            self.origin.run(command, self.name, KEY="second-value")
+            for history, codes in TABLE[part].items():
+                self.make_history(history)
+                for kind, code in zip(CLONES, codes[column]):
+                    with self.subTest(history, clone=kind, colleague=is_colleague):
+                        self.clone(kind, history).run("--dry-run", command, self.name, check=code, KEY="first-value")
 
+    def make_history(self, history):
+        origin = self.origin
+        origin.git("switch", "-c", history, "topic" if history == "revert" else "main")
+        if history == "rebase":
+            origin.commit({"notes": "meanwhile"})
+            origin.git("cherry-pick", "topic")
+        elif history == "revert":
+            origin.git("revert", "--no-edit", "HEAD")
+        elif history != "behind":
+            if history == "squash":
+                origin.git("merge", "--squash", "topic")
+            origin.edit(f"services/{self.name}.yaml", '"B": "old"', '"B": "new"')
+            origin.commit()
+
+    def test_a_manifest(self):
+        self.check("manifest", "apply", lambda: self.write(self.origin, FIXED))
+
+    def test_code(self):
+        self.check("code", "deploy", lambda: self.write(self.origin, FIRST, code="fixed"))
+
+    def test_a_secret_from_the_shell(self):
+        self.check("shell secret", "apply", lambda: None, secrets={"key": {"env": "KEY"}}, env=USES_KEY)
+
+    def test_a_stored_secret(self):
+        self.check("stored secret", "apply", lambda: None, secrets={"key": {"command": ["printenv", "KEY"]}},
+                   env=USES_KEY)
+
+
+class Manifests(Checkouts):
     def test_an_edit_that_agrees_with_the_last_change_may_still_lack_an_earlier_one(self):
         self.begin()
         clone = self.clone("full")
@@ -115,15 +166,6 @@ class Code(Checkouts):
         self.origin.commit()
         self.origin.run("deploy", self.name)
 
-    def test_a_plain_deploy_keeps_the_later_commit_of_another(self):
-        for is_colleague in True, False:
-            self.begin(is_colleague)
-            clones = {kind: self.clone(kind) for kind in ("full", "shallow")}
-            self.deploy_fix()
-            for kind, clone in clones.items():
-                with self.subTest(kind, colleague=is_colleague):
-                    clone.run("--dry-run", "deploy", self.name, check=7 if is_colleague else 0)
-
     def test_an_ancestor_that_has_never_run_is_outdated_and_a_rebased_fix_is_not(self):
         self.begin()
         self.origin.commit({"notes": "between"})
@@ -138,7 +180,7 @@ class Code(Checkouts):
 
 class Secrets(Checkouts):
     def test_an_apply_that_only_keeps_a_secret_says_so(self):
-        self.begin(fixer_is_colleague=False, secrets={"key": {"env": "KEY"}}, env={"TOKEN": "{{secret.key}}"})
+        self.begin(fixer_is_colleague=False, secrets={"key": {"env": "KEY"}}, env=USES_KEY)
         self.origin.run("apply", self.name, KEY="mistyped-value")
         kept = self.origin.run("-o", "json", "apply", self.name, "--yes", check=7, KEY="first-value")
         self.assertEqual(json.loads(kept.stdout)["kept_secrets"], [f"{self.name}.key"])
