@@ -8,6 +8,7 @@
 #include "ops/core/observe.h"
 #include "ops/effects/host_settings.h"
 #include "ops/effects/name_push.h"
+#include "ops/engine/returned_keepers.h"
 #include "ops/fleet/fleet_acceptors.h"
 #include "ops/ingress/ingress_steps.h"
 #include "ops/masters/checkout_push.h"
@@ -226,6 +227,16 @@ void syncDetails(SyncRun& run) {
                    run.changed);
 }
 
+Result<void> syncSecrets(SyncRun& run) {
+  std::set<HostName> reachable;
+  for (const HostConnection* host : run.connections)
+    if (!host->bare) reachable.insert(host->name);
+  const Clearing clearing = run.extent == Extent::kDrySync ? Clearing::kDryRun : Clearing::kReal;
+  CCTL_TRY(const ClearedKeepers cleared, clearReturnedKeepers(run.operation, reachable, clearing));
+  run.outcome.reconciled.append_range(cleared.lines);
+  return {};
+}
+
 // Null: of all services.
 void syncLineages(Operation& operation, const Changed* changed) {
   for (const auto& [name, manifest] : operation.inventory().services)
@@ -298,6 +309,7 @@ Result<SyncOutcome> syncServices(Operation& operation, bool dry_run, SyncOutcome
   CCTL_CHECK(syncEndpoints(run));
   syncSettings(run);
   syncDetails(run);
+  CCTL_CHECK(syncSecrets(run));
   if (!dry_run) syncIngress(operation, run.outcome.propagation);
   if (!dry_run) syncLineages(operation, nullptr);
   run.outcome.views = failingViews(operation, run.connections);

@@ -7,6 +7,7 @@
 #include "ops/advice/remedies.h"
 #include "ops/backup/dump_wait.h"
 #include "ops/plan/desired_edits.h"
+#include "ops/secrets/former_keepers.h"
 #include "ops/secrets/secret_values.h"
 #include "ops/serving_checks/replica_set.h"
 #include "ops/state/open_change.h"

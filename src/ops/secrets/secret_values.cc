@@ -191,32 +191,4 @@ std::set<HostName> secretKeepers(const Inventory& inventory, const SecretAccess&
   return keepers;
 }
 
-HostErrors removeSecretsFrom(Operation& operation, const ServiceName& service,
-                             const std::vector<HostName>& hosts, const protocol::Caller& caller) {
-  const auto replies =
-      forEachOf<protocol::Empty>(operation.fleet, hosts, [&](const HostName& host) {
-        return askKeeper(operation, host, protocol::SecretsRemoveRequest{service.str(), caller});
-      });
-  HostErrors errors;
-  for (size_t i = 0; i < hosts.size(); ++i)
-    if (!replies[i]) errors.emplace(hosts[i], replies[i].error());
-  return errors;
-}
-
-Result<void> removeSecrets(Operation& operation, const ServiceName& service,
-                           const protocol::Caller& caller) {
-  CCTL_TRY(const auto keepers, readSecretHosts(operation.registers, service));
-  if (!keepers) return {};
-  const std::vector<HostName> all = allHosts(operation.inventory());
-  std::set<HostName> remaining;
-  for (const auto& [host, error] : removeSecretsFrom(operation, service, all, caller)) {
-    if (!keepers->contains(host)) continue;
-    remaining.insert(host);
-    operation.events.warning(host.str(), fmt::format("still has the secrets of {}: {}", service,
-                                                     withoutHost(host, error.message)));
-  }
-  return writeSecretHosts(operation.registers, service,
-                          remaining.empty() ? std::nullopt : std::optional(remaining));
-}
-
 }  // namespace cctl::ops

@@ -9,6 +9,7 @@
 // 2. The rollout *stages* it on the keepers, beside the working value (value_keepers.h).
 // 3. The commit makes it the working value. After an undo, the earlier value still works.
 // 4. Every other command, and failover, reads it back from a keeper (kept_values.h).
+// 5. A host that is a keeper no longer loses it (former_keepers.h).
 //
 // A secret that differs by host has a key for each host (model/config/secret_source.h). A master's
 // host keeps all of them, and another keeper only its own. A host without a value gets no instance.
@@ -61,12 +62,5 @@ std::vector<HostName> mastersFirst(const Operation& operation, const std::set<Ho
 // The hosts that keep the values: those that run the service or may take it over, and the masters'.
 std::set<HostName> secretKeepers(const Inventory& inventory, const SecretAccess& access,
                                  const Manifest& manifest, const Placement& placement);
-
-// Removes the service's stored secrets from these hosts. Returns the hosts that failed.
-HostErrors removeSecretsFrom(Operation& operation, const ServiceName& service,
-                             const std::vector<HostName>& hosts, const protocol::Caller& caller);
-// Removes the values from all hosts. If a keeper is unreachable, the next call tries again.
-[[nodiscard]] Result<void> removeSecrets(Operation& operation, const ServiceName& service,
-                                         const protocol::Caller& caller);
 
 }  // namespace cctl::ops

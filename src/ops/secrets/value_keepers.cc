@@ -6,6 +6,7 @@
 #include "model/render/secret_uses.h"
 #include "ops/core/command_snapshot.h"
 #include "ops/core/operation.h"
+#include "ops/secrets/former_keepers.h"
 #include "ops/state/secret_record.h"
 
 namespace cctl::ops {
@@ -63,12 +64,30 @@ Result<void> checkAnyTook(const ValueUpdate& update, const HostErrors& errors) {
       "no host has stored the secrets and variables of {}", update.setting.manifest->service)));
 }
 
-// Reads or creates the register secrets/S. It must exist before any host has a value, so that
-// `retire` knows to remove them.
-Result<Keepers> openKeepers(Operation& operation, const ServiceName& service) {
-  CCTL_TRY(const auto listed, readSecretHosts(operation.registers, service));
-  if (!listed) CCTL_CHECK(writeSecretHosts(operation.registers, service, Keepers()));
-  return listed.value_or(Keepers());
+// Records the update's keepers before they get a value, so that no host can have one unnoticed.
+Result<SecretRecord> openKeepers(Operation& operation, const ValueUpdate& update) {
+  const ServiceName& service = update.setting.manifest->service;
+  CCTL_TRY(const SecretRecord stored, readSecretRecord(operation.registers, service));
+  SecretRecord record{stored.hosts.value_or(Keepers()), stored.unlisted.value_or(Keepers()),
+                      stored.former};
+  if (stored.hosts && !stored.unlisted)
+    for (const HostName& host : operation.inventory().host_order)
+      if (!stored.hosts->contains(host)) record.former.insert(host);
+  for (const HostName& host : update.keepers) {
+    record.former.erase(host);
+    if (!record.hosts->contains(host)) record.unlisted->insert(host);
+  }
+  if (record != stored) CCTL_CHECK(writeSecretRecord(operation.registers, service, record));
+  return record;
+}
+
+// Lists the update's keepers that have stored its values.
+SecretRecord withListedKeepers(SecretRecord record, const ValueUpdate& update,
+                               const HostErrors& errors) {
+  for (const HostName& host : update.keepers)
+    if (!errors.contains(host) && record.hosts && record.unlisted)
+      record.hosts->insert(record.unlisted->extract(host));
+  return record;
 }
 
 // Makes the update's values the working ones. A secret that only hooks use keeps its stored value,
@@ -181,7 +200,7 @@ Result<ValueSurvey> surveyValues(Operation& operation, const RunSetting& setting
 
 Result<void> stageValues(Operation& operation, const ValueUpdate& update) {
   if (update.values.empty()) return {};
-  CCTL_CHECK(openKeepers(operation, update.setting.manifest->service));
+  CCTL_CHECK(openKeepers(operation, update));
   operation.reached("stage secrets");
   const auto stage = [&, spec = update.setting.digest()](const HostName& host, KeptValues& kept) {
     if (kept.find(update.values.revision) == nullptr)
@@ -196,39 +215,35 @@ void dropStagedValues(Operation& operation, const ValueUpdate& update) {
 }
 
 Result<void> commitValues(Operation& operation, const ValueUpdate& update) {
-  if (update.values.empty()) return {};
   const ServiceName& service = update.setting.manifest->service;
-  CCTL_TRY(const Keepers before, openKeepers(operation, service));
+  if (update.values.empty()) {  // the keepers still have those of earlier specs, for a rollback
+    CCTL_TRY(const SecretRecord stored, readSecretRecord(operation.registers, service));
+    return dismissOtherKeepers(operation, service, stored, stored, update.keepers, update.caller);
+  }
+  CCTL_TRY(const SecretRecord stored, openKeepers(operation, update));
   operation.reached("store secrets");
   CCTL_TRY(const HostErrors errors, setWorking(operation, update));
   CCTL_CHECK(checkAnyTook(update, errors));
-  Keepers current = update.keepers;
+  SecretRecord record{update.keepers, Keepers(), stored.former};
   for (const auto& [host, error] : errors) {
-    current.erase(host);
+    record.unlisted->insert(record.hosts->extract(host));
     if (!update.values.secrets.empty())
       warnOfHost(
           operation, host, error,
           fmt::format("did not store the secrets of {0}; 'clusterctl apply {0}' tries again: {1}",
                       service, withoutHost(host, error.message)));
   }
-  if (before != current) CCTL_CHECK(writeSecretHosts(operation.registers, service, current));
-  // Remove the values from former keepers. An unreachable one keeps them until the service is
-  // retired.
-  std::vector<HostName> former;
-  std::ranges::set_difference(before, update.keepers, std::back_inserter(former));
-  removeSecretsFrom(operation, service, former, update.caller);
-  return {};
+  return dismissOtherKeepers(operation, service, stored, record, update.keepers, update.caller);
 }
 
 Result<HostErrors> addKeepers(Operation& operation, const ValueUpdate& update) {
   const RunSetting& setting = update.setting;
   if (update.values.empty() && neededSecrets(*setting.inventory, *setting.manifest).empty())
     return HostErrors();
-  CCTL_TRY(Keepers keepers, openKeepers(operation, setting.manifest->service));
+  CCTL_TRY(const SecretRecord stored, openKeepers(operation, update));
   CCTL_TRY(HostErrors errors, setWorking(operation, update));
-  for (const HostName& host : update.keepers)
-    if (!errors.contains(host)) keepers.insert(host);
-  CCTL_CHECK(writeSecretHosts(operation.registers, setting.manifest->service, keepers));
+  CCTL_CHECK(writeSecretRecord(operation.registers, setting.manifest->service,
+                               withListedKeepers(stored, update, errors)));
   return errors;
 }
 

@@ -1,23 +1,39 @@
 #include "ops/state/secret_record.h"
 
 #include "ops/state/record_codec.h"
+#include "registry/register_snapshot.h"
 
 namespace cctl::ops {
-namespace {
 
-using SecretHosts = std::optional<std::set<HostName>>;
+CCTL_DESCRIBE(SecretRecord) {
+  v("hosts", m.hosts), v.maybe("unlisted", m.unlisted), v.maybe("former", m.former);
+}
+
+namespace {
 
 std::string secretRecordKey(const ServiceName& service) { return "secrets/" + service.str(); }
 
-struct SecretRecord {
-  SecretHosts hosts{};
-};
-CCTL_DESCRIBE(SecretRecord) { v("hosts", m.hosts); }
-
 }  // namespace
 
-Result<SecretHosts> readSecretHosts(registry::Registers& registers, const ServiceName& service) {
-  CCTL_TRY(const auto record, readRecord<SecretRecord>(registers, secretRecordKey(service)));
+Result<SecretRecord> readSecretRecord(registry::Registers& registers, const ServiceName& service) {
+  return readRecord<SecretRecord>(registers, secretRecordKey(service));
+}
+
+Result<std::map<ServiceName, SecretRecord>> readSecretRecords(registry::Registers& registers) {
+  const std::string prefix = secretRecordKey({});
+  CCTL_TRY(auto batch, registry::RegisterSnapshot::take(registers, {.prefixes = {prefix}}));
+  CCTL_TRY(const std::vector<std::string> keys, batch.list(prefix));
+  std::map<ServiceName, SecretRecord> records;
+  for (const std::string& key : keys) {
+    const ServiceName service(key.substr(prefix.size()));
+    if (auto record = readSecretRecord(batch, service)) records[service] = std::move(*record);
+  }
+  return records;
+}
+
+Result<std::optional<std::set<HostName>>> readSecretHosts(registry::Registers& registers,
+                                                          const ServiceName& service) {
+  CCTL_TRY(const SecretRecord record, readSecretRecord(registers, service));
   return record.hosts;
 }
 
@@ -27,14 +43,14 @@ Result<uint64_t> readSecretHostsRevision(registry::Registers& registers,
   return stored.revision;
 }
 
-Result<void> writeSecretHosts(registry::Registers& registers, const ServiceName& service,
-                              const SecretHosts& hosts) {
+Result<void> writeSecretRecord(registry::Registers& registers, const ServiceName& service,
+                               const SecretRecord& record) {
   const std::string key = secretRecordKey(service);
   CCTL_CHECK(registry::update(registers, key,
                               [&](const protocol::RegisterValue& stored) -> Result<JsonText> {
                                 CCTL_CHECK(readRecord<SecretRecord>(stored.value, key));
-                                if (!hosts) return JsonText{};
-                                return writeRecord(SecretRecord{hosts});
+                                if (!record.hosts && record.former.empty()) return JsonText{};
+                                return writeRecord(record);
                               }));
   return {};
 }

@@ -599,6 +599,7 @@ void Repairs::sweep(Millis delay) {
     if (!term) return;
     findDueChecks();
     context_.slow_jobs.post("survey", Millis(0), [this, term] {
+      keepers_.run(term);
       StagingSurvey::Suspects found = staging_.run(*term, *manifests_.loaded());
       // An earlier leader may have found these.
       for (const auto cluster = context_.model.snapshot(); const auto& one : *cluster->obstacles)

@@ -14,6 +14,7 @@
 #include "serve/master/host_monitor.h"
 #include "serve/master/instance_reports.h"
 #include "serve/master/instance_witnesses.h"
+#include "serve/master/keeper_sweep.h"
 #include "serve/master/obstacle_record.h"
 #include "serve/master/reservations.h"
 #include "serve/master/staging_survey.h"
@@ -107,6 +108,7 @@ class Repairs {
   ObstacleRecord& obstacles_;
   DeployedManifests manifests_;
   StagingSurvey staging_{context_};  // only the survey's job uses it
+  KeeperSweep keepers_{context_};    // likewise
   Reservations reservations_{context_.model};
   Departures departures_{context_};
 

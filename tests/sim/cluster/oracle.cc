@@ -82,6 +82,14 @@ struct Observer {
   bool has(const std::string& key, const std::string& text) const {
     return world.read(key).value.text.contains(text);
   }
+  // Whether the registry lists the host with the service's current secrets, or among `list`.
+  bool listsKeeper(const std::string& service, const std::string& host,
+                   const std::string& list = "hosts") const {
+    const std::string text = world.read("secrets/" + service).value.text;
+    const size_t begin = text.find('"' + list + "\":[");
+    return begin != std::string::npos &&
+           text.substr(begin, text.find(']', begin) - begin).contains(host);
+  }
   bool isDrained(const std::string& host) const { return has("host/" + host, "\"drained\":true"); }
 
   // The verdict that a host is down lasts until its shim answers.
@@ -113,6 +121,7 @@ class ServiceCheck {
         if (ref.service == service_ && see_.isUsable(name))
           checkProcesses(name, ref.index, instance);
     if (service_ == "web" && see_.expects_repairs) checkCandidates();
+    if (see_.expects_repairs) checkFormerKeepers();
     if (desired_.rolling_to.empty()) checkAgreement();
     const bool is_retired = desired_.spec_digest.empty() && !desired_.version.empty();
     if (!desired_.rolling_to.empty() && !is_retired)
@@ -194,7 +203,7 @@ class ServiceCheck {
   bool hasSecrets() const {
     return (service_ != "web" && !service_.starts_with("shop-")) ||
            std::ranges::any_of(world_.hosts, [&](const auto& one) {
-             return see_.isUsable(one.first) && see_.has("secrets/" + service_, one.first) &&
+             return see_.isUsable(one.first) && see_.listsKeeper(service_, one.first) &&
                     one.second.secrets.contains({service_, ""});
            });
   }
@@ -246,6 +255,12 @@ class ServiceCheck {
            see_.cluster.wasLogged(fmt::format("$ retire {} --outdated", service_));
   }
 
+  void checkFormerKeepers() {
+    for (const auto& [name, host] : world_.hosts)
+      if (see_.isUsable(name) && see_.listsKeeper(service_, name, "former"))
+        found_.push_back(fmt::format("former keeper: {} has the secrets of {}", name, service_));
+  }
+
   void checkCandidates() {
     if (!hasSecrets() || !hasSpec() || !desired_.rolling_to.empty() ||
         desired_.spec_digest.empty() || see_.cluster.registry_was_restored)
@@ -254,7 +269,7 @@ class ServiceCheck {
       if (const FakeHost& host = world_.hosts.at(name);
           see_.isUsable(name) && !host.disk_full &&
           (!host.releases.contains({service_, desired_.version}) ||
-           !host.specs.contains(desired_.spec_digest) || !see_.has("secrets/web", name)))
+           !host.specs.contains(desired_.spec_digest) || !see_.listsKeeper("web", name)))
         found_.push_back(fmt::format("unstaged: {} could not take over {}", name, service_));
   }
 
