@@ -1,32 +1,14 @@
 #include "release/secret_scan.h"
 
 #include <algorithm>
-#include <cctype>
 #include <set>
 
 #include "base/digest.h"
 #include "base/file.h"
+#include "model/core/private_paths.h"
 
 namespace cctl::release {
 namespace {
-
-constexpr uint64_t kLargestKeyFile = 32U << 10;
-constexpr size_t kShortestKeyLine = 40;
-
-// PEM, also inside JSON. A program that only mentions the header has no base64 after it.
-bool hasPrivateKey(std::string_view text) {
-  constexpr std::string_view kHeaderEnd = "PRIVATE KEY-----";
-  const auto is_base64 = [](unsigned char c) { return std::isalnum(c) || c == '+' || c == '/'; };
-  for (size_t at = 0; (at = text.find(kHeaderEnd)) != std::string_view::npos;) {
-    text.remove_prefix(
-        std::min(text.find_first_not_of("\\ \t\r\n", at + kHeaderEnd.size()), text.size()));
-    if (text.starts_with("Proc-Type:") ||
-        (text.size() >= kShortestKeyLine &&
-         std::ranges::all_of(text.substr(0, kShortestKeyLine), is_base64)))
-      return true;
-  }
-  return false;
-}
 
 // A source may be a pipe, which must stay unread.
 std::string contentIfRegular(const std::string& path) {

@@ -3,11 +3,27 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include <cctype>
 #include <span>
 
 #include "model/core/utf8.h"
 
 namespace cctl {
+
+bool hasPrivateKey(std::string_view text) {
+  constexpr size_t kShortestKeyLine = 40;
+  constexpr std::string_view kHeaderEnd = "PRIVATE KEY-----";
+  const auto is_base64 = [](unsigned char c) { return std::isalnum(c) || c == '+' || c == '/'; };
+  for (size_t at = 0; (at = text.find(kHeaderEnd)) != std::string_view::npos;) {
+    text.remove_prefix(
+        std::min(text.find_first_not_of("\\ \t\r\n", at + kHeaderEnd.size()), text.size()));
+    if (text.starts_with("Proc-Type:") ||
+        (text.size() >= kShortestKeyLine &&
+         std::ranges::all_of(text.substr(0, kShortestKeyLine), is_base64)))
+      return true;
+  }
+  return false;
+}
 
 std::string describePrivatePaths(const std::vector<std::string>& marked) {
   constexpr size_t kMostNamed = 5;

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <array>
+#include <cstdint>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -16,6 +17,10 @@ inline bool isDotenvName(std::string_view path) {
   return (name.ends_with(".env") || name.starts_with(".env.")) &&
          std::ranges::none_of(kSamples, [&](const char* end) { return name.ends_with(end); });
 }
+
+inline constexpr uint64_t kLargestKeyFile = 32U << 10U;
+// PEM, also inside JSON. A program that only mentions the header has no base64 after it.
+bool hasPrivateKey(std::string_view text);
 
 // Says what the marks of a release mean; empty if it has none.
 std::string describePrivatePaths(const std::vector<std::string>& marked);

@@ -1,6 +1,7 @@
 #include "shim/control/doctor.h"
 
 #include <fcntl.h>
+#include <fmt/ranges.h>
 #include <linux/capability.h>
 #include <sys/resource.h>
 #include <sys/statvfs.h>
@@ -14,12 +15,14 @@
 #include "base/file.h"
 #include "base/text.h"
 #include "model/core/host_paths.h"
+#include "model/core/utf8.h"
 #include "shim/control/distribution_exam.h"
 #include "shim/install/boot_hook.h"
 #include "shim/launch/tool_plans.h"
 #include "shim/nat/host_setup.h"
 #include "shim/os/sealed_file.h"
 #include "shim/releases/generation_files.h"
+#include "shim/releases/private_files.h"
 #include "shim/supervise/cores.h"
 
 namespace cctl::shim {
@@ -184,6 +187,16 @@ void noteLostFiles(const Host& host, const InstanceRecord& record, protocol::Doc
        fmt::format("clusterctl deploy {} {}", service, spec->version));
 }
 
+void noteReadableKeys(const Host& host, protocol::DoctorReply& reply) {
+  for (const ReleaseManifest* release : host.store.releases(""))
+    if (const auto keys = findReadableKeys(host.store, *release); !keys.empty())
+      note(reply,
+           fmt::format("every user can read the private key in {} of {} {}",
+                       printable(fmt::format("{}", fmt::join(keys, ", ")), 500), release->service,
+                       release->version),
+           "rotate the key, and deploy a new version, which keeps it private");
+}
+
 // A state that could not be read was moved aside at the start of some shim.
 void noteDamagedState(const std::string& root, protocol::DoctorReply& reply) {
   const std::string dir = paths::shimStateDir(root);
@@ -247,6 +260,7 @@ protocol::DoctorReply examineHost(const Host& host, const std::string& proc) {
   for (const std::string& problem : host.store.problems())
     if (!isMendedRecord(problem)) note(reply, problem, "deploying that version again writes it");
   noteDamagedState(host.root, reply);
+  noteReadableKeys(host, reply);
   noteRemovedState(host, reply);
   for (const InstanceRecord& record : host.state.data().instances) {
     noteRemovedDirs(host.root, record, reply);

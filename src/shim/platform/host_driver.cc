@@ -13,6 +13,7 @@
 #include "shim/platform/host_tree.h"
 #include "shim/platform/preparation.h"
 #include "shim/platform/sweeper.h"
+#include "shim/platform/unmarked_releases.h"
 #include "shim/releases/generation_files.h"
 
 namespace cctl::shim {
@@ -122,6 +123,7 @@ class HostDriver final : public Driver {
   Host& host_;
   Storage& storage_;
   ContainerSweeper sweeper_{host_};
+  UnmarkedReleases unmarked_{host_};
 };
 
 }  // namespace

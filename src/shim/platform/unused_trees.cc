@@ -10,9 +10,7 @@
 #include "model/core/host_paths.h"
 #include "shim/container/layout.h"
 #include "shim/container/processes.h"
-#include "shim/data/entries.h"
-#include "shim/releases/generation_files.h"
-#include "shim/runs/in_progress.h"
+#include "shim/platform/release_use.h"
 
 namespace cctl::shim {
 namespace {
@@ -29,35 +27,13 @@ std::optional<TreeId> treeIdOf(const std::string& path) {
   return TreeId(info.st_dev, info.st_ino);
 }
 
-// Whether a backup is being verified for the instance. That container has its own sandbox, and may
-// outlast a deploy.
-bool hasScratchInstance(const Host& host, const protocol::InstanceRef& ref) {
-  return std::ranges::any_of(
-      entriesAt(paths::instanceDir(host.root, ref.service, ref.index)),
-      [](const std::string& name) { return name.starts_with(paths::kScratchPrefix); });
-}
-
-bool mayStartVersion(const Host& host, const InstanceRecord& instance, const std::string& version) {
-  return std::ranges::any_of(instance.generations, [&](const GenerationRecord& one) {
-    if (!one.up && !one.process && one.generation != instance.current &&
-        !hasScratchInstance(host, instance.ref))
-      return false;
-    const auto spec = readGeneration(host.root, instance.ref, one.generation);
-    return !spec || spec->version == version;
-  });
-}
-
 bool needsTree(const Host& host, const ReleaseManifest& image) {
   const InstalledCopy& copy = *image.copy;
   if (copy.tree_pin.use_count() > 1) return true;
   if (copy.unstarted.contains(image.service) && copy.tree_built &&
       host.loop.now() < *copy.tree_built + kTreeAwaitsInstance)
     return true;
-  for (const InstanceRecord& instance : host.state.data().instances)
-    if (instance.ref.service == image.service && mayStartVersion(host, instance, image.version))
-      return true;
-  return std::ranges::count(runsInProgress(host.root, image.service), image.version,
-                            &RunInProgress::version) > 0;
+  return isReleaseInUse(host, image);
 }
 
 }  // namespace

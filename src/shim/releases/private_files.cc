@@ -3,10 +3,14 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include <algorithm>
+#include <array>
+#include <cctype>
 #include <cerrno>
 
 #include "base/file.h"
 #include "model/core/host_paths.h"
+#include "model/core/private_paths.h"
 #include "shim/releases/fingerprint.h"
 #include "shim/releases/generation_files.h"
 
@@ -35,11 +39,62 @@ Result<void> grantFile(const ReleaseManifest& release, const protocol::ReleaseFi
   return {};
 }
 
+bool othersMay(const std::string& path, mode_t right) {
+  struct stat info{};
+  return ::stat(path.c_str(), &info) == 0 && (info.st_mode & right) != 0;
+}
+
+Result<void> setDirectoryMode(const Store& store, const ReleaseManifest& release, mode_t mode) {
+  const std::string dir = store.dirOf(release);
+  if (::chmod(dir.c_str(), mode) != 0 && errno != ENOENT) return failErrno(errno, dir);
+  return {};
+}
+
+// Packages of others have many keys for their own tests.
+bool suggestsKey(const std::string& path) {
+  std::string name = path.substr(path.rfind('/') + 1);
+  for (char& c : name) c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
+  const auto is_in = [](const std::string& text) {
+    return [&text](const char* part) { return text.contains(part); };
+  };
+  return std::ranges::any_of(std::array{"key", ".pem", "id_", "secret", "credential", "account"},
+                             is_in(name)) &&
+         std::ranges::none_of(std::array{"node_modules/", "site-packages/", "vendor/"},
+                              is_in(path));
+}
+
 }  // namespace
+
+bool isOpenRelease(const Store& store, const ReleaseManifest& release) {
+  return othersMay(store.dirOf(release), S_IXOTH);
+}
+
+Result<void> closeRelease(const Store& store, const ReleaseManifest& release) {
+  return setDirectoryMode(store, release, 0500);
+}
+
+std::vector<std::string> findReadableKeys(const Store& store, const ReleaseManifest& release) {
+  constexpr size_t kMostRead = 200;
+  std::vector<std::string> keys;
+  if (!release.isUnmarked() || !isOpenRelease(store, release)) return keys;
+  size_t count = 0;
+  for (const protocol::ReleaseFile& file : release.files) {
+    if (!file.link.empty() || file.size > kLargestKeyFile || !suggestsKey(file.path)) continue;
+    if (++count > kMostRead) break;
+    const std::string path = paths::join(store.dirOf(release), file.path);
+    if (othersMay(path, S_IROTH) && hasPrivateKey(readFile(path, kLargestKeyFile + 1).value_or("")))
+      keys.push_back(file.path);
+  }
+  return keys;
+}
 
 Result<void> grantPrivateFiles(const Store& store, const protocol::GenerationSpec& spec) {
   const ReleaseManifest* release = store.find(spec.service, spec.version);
-  if (release == nullptr || spec.container) return {};
+  if (release == nullptr) return {};
+  release->copy->is_newly_used = true;
+  if (!release->isImage() && !isOpenRelease(store, *release))
+    CCTL_CHECK(setDirectoryMode(store, *release, 0555));
+  if (spec.container) return {};
   std::optional<gid_t> group;
   for (const protocol::ReleaseFile& file : release->files) {
     if (!release->isPrivate(file)) continue;

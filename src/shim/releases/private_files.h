@@ -4,6 +4,9 @@
 
 #include <sys/types.h>
 
+#include <string>
+#include <vector>
+
 #include "protocol/generation_spec.h"
 #include "shim/releases/store.h"
 
@@ -14,8 +17,16 @@ inline mode_t installedMode(const protocol::ReleaseFile& file, bool is_private) 
 }
 
 // Gives them to the group of this generation's user. Those of a release that was installed by
-// 0.11.0 or older become private now.
+// 0.11.0 or older become private now. A release that was closed is opened again.
 [[nodiscard]] Result<void> grantPrivateFiles(const Store& store,
                                              const protocol::GenerationSpec& spec);
+
+// Whether other users can enter the release's directory.
+bool isOpenRelease(const Store& store, const ReleaseManifest& release);
+[[nodiscard]] Result<void> closeRelease(const Store& store, const ReleaseManifest& release);
+
+// The files of an unmarked release that have a private key, and that every user can read. It
+// blocks, so it reads only a few files, whose names suggest a key.
+std::vector<std::string> findReadableKeys(const Store& store, const ReleaseManifest& release);
 
 }  // namespace cctl::shim

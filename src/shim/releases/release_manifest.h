@@ -19,6 +19,7 @@ struct InstalledCopy {
   uint64_t intact_fingerprint = 0;  // of the files when they were last found intact
   std::weak_ptr<bool> verifying{};  // expires when the leading verification ends
   std::weak_ptr<bool> linking{};    // expires when a tree for `shared` is linked
+  bool is_newly_used = false;       // see platform/unmarked_releases.h
 
   // The rest is for images. Whoever builds or checks the tree holds a copy of `tree_pin`.
   std::shared_ptr<bool> tree_pin = std::make_shared<bool>();
@@ -42,6 +43,8 @@ struct ReleaseManifest {
   bool hasManyFiles() const { return files.size() > 256; }
   bool needsFileList() const;
   bool isImage() const;
+  // It names no private file. So it may come from 0.11.0 or older, which did not look for any.
+  bool isUnmarked() const { return private_paths.empty() && !isImage(); }
   // Only root can enter the directory of an image, so none of its files counts.
   bool isPrivate(const protocol::ReleaseFile& file) const;
   // Where a file is below `dir`, the release's directory. The content of an image that shares
