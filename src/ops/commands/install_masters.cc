@@ -249,8 +249,14 @@ Result<MastersOutcome> installMasters(Operation& operation, const MastersRequest
   const auto is_skipped = [&](const HostName& host) {
     return std::ranges::count(all.skipped, host) > 0;
   };
-  if (request.drops_unreachable && !std::ranges::all_of(outcome.masters, is_skipped))
+  if (request.drops_unreachable && !std::ranges::all_of(outcome.masters, is_skipped)) {
+    for (const HostName& host : outcome.masters)
+      if (is_skipped(host))
+        operation.events.warning(host.str(),
+                                 "has no master from now on, because it is unreachable; run "
+                                 "'clusterctl bootstrap' again when it is back");
     std::erase_if(outcome.masters, is_skipped);
+  }
   CCTL_TRY(const Connections masters, requireHosts(operation, outcome.masters));
   const bool as_root = std::all_of(masters.begin(), masters.end(),
                                    [](const HostConnection* host) { return host->hello.uid == 0; });

@@ -681,7 +681,8 @@ components:
           anyOf:
             - enum: [no-quorum, no-leader, brake, failover-paused, inventory, host, disk, registry, service-down, rollout,
                      canary, primary, crowded, instance, crashing, missed-run, difference, certificate, route, data, blocked, errors,
-                     backup, backup-gap, old-shim, overcommitted, undelivered, locked-out, failover, registration, expiry, shim, machine]
+                     backup, backup-gap, old-shim, overcommitted, undelivered, locked-out, failover, registration, expiry, shim, machine,
+                     missing-master]
             - {type: string, pattern: ^alert/, description: "alert/EVENT, an open alert that no other problem explains"}
         severity: {enum: [critical, warning]}
         service: {type: string, description: Empty if the problem is not about a service}

@@ -10,6 +10,7 @@ enum class ProblemKind {
   kNoQuorum,
   kNoLeader,
   kLockedOut,
+  kMissingMaster,
   kUndelivered,
   kBrake,
   kFailoverPaused,
@@ -44,12 +45,12 @@ enum class ProblemKind {
 };
 
 inline constexpr auto kProblemKindNames = std::to_array<std::string_view>(
-    {"no-quorum",  "no-leader",    "locked-out",    "undelivered", "brake",      "failover-paused",
-     "failover",   "inventory",    "host",          "disk",        "shim",       "machine",
-     "registry",   "service-down", "primary",       "instance",    "data",       "crashing",
-     "crowded",    "blocked",      "registration",  "backup",      "backup-gap", "missed-run",
-     "rollout",    "canary",       "certificate",   "expiry",      "route",      "errors",
-     "difference", "old-shim",     "overcommitted", "alert"});
+    {"no-quorum",       "no-leader",  "locked-out",   "missing-master", "undelivered", "brake",
+     "failover-paused", "failover",   "inventory",    "host",           "disk",        "shim",
+     "machine",         "registry",   "service-down", "primary",        "instance",    "data",
+     "crashing",        "crowded",    "blocked",      "registration",   "backup",      "backup-gap",
+     "missed-run",      "rollout",    "canary",       "certificate",    "expiry",      "route",
+     "errors",          "difference", "old-shim",     "overcommitted",  "alert"});
 static_assert(kProblemKindNames.size() == static_cast<size_t>(ProblemKind::kAlert) + 1);
 
 }  // namespace cctl::serve

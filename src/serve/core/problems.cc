@@ -38,6 +38,22 @@ NextStep stepWithoutLeader(const ClusterSnapshot& cluster) {
                                               : stepOf(Remedy::kStartMasters, kMasterService);
 }
 
+// The hosts that are up and lack a master, if fewer are installed than the inventory asks for.
+std::vector<HostName> findHostsWithoutMaster(const ClusterSnapshot& cluster) {
+  const auto installed = cluster.services.find(ServiceName(kMasterService));
+  if (installed == cluster.services.end()) return {};
+  const ops::Desired& masters = installed->second->desired;
+  std::vector<HostName> hosts = cluster.inventory->serve.hosts;
+  if (masters.spec_digest.empty() || !masters.rolling_to.empty() ||
+      masters.placement.size() >= hosts.size())
+    return {};
+  for (const auto& [index, host] : masters.placement) std::erase(hosts, HostName(host));
+  std::erase_if(hosts, [&](const HostName& host) {
+    return cluster.stateOf(host.str()) != HostState::kUp || cluster.hosts.at(host)->drained;
+  });
+  return hosts;
+}
+
 void addMasterProblems(const ClusterSnapshot& cluster, ClusterProblems& problems) {
   const MasterView& master = cluster.master;
   const auto add = [&](ProblemKind kind, bool critical, std::string text, NextStep next,
@@ -56,6 +72,10 @@ void addMasterProblems(const ClusterSnapshot& cluster, ClusterProblems& problems
   else if (master.lacksLeader())
     add(ProblemKind::kNoLeader, false, "no master leads, so failures are not handled",
         stepWithoutLeader(cluster));
+  if (const std::vector<HostName> hosts = findHostsWithoutMaster(cluster); !hosts.empty())
+    add(ProblemKind::kMissingMaster, false,
+        fmt::format("no master is installed on {}", fmt::join(hosts, ", ")),
+        stepOf(Remedy::kInstallMasters));
   if (!master.brake.empty())
     add(ProblemKind::kBrake, true, "the brake is on: " + master.brake, resume, LeaderEvent::kBrake);
   if (const ops::FailoverSwitch& pause = master.failover; !pause.paused_by.empty()) {

@@ -2,6 +2,7 @@
 
 #include <doctest/doctest.h>
 
+#include "model/config/master_service.h"
 #include "model/core/consul_service.h"
 #include "ops/doctor/remedies_host.h"
 #include "serve/api/metrics.h"
@@ -77,6 +78,18 @@ TEST_CASE_FIXTURE(ThreeInstances, "a shim of an older release is a problem of it
   cluster.model().updateHost(HostName("host2"),
                              [](HostView& host) { host.shim_version = "0.1.0"; });
   CHECK(problems() == "old-shim/host2// ");
+}
+
+TEST_CASE_FIXTURE(ThreeInstances, "a master's host that is up without a master is a problem") {
+  Inventory inventory = *cluster.model().inventory();
+  inventory.serve.hosts = {HostName("host1"), HostName("host2"), HostName("host3")};
+  cluster.model().setInventory(std::make_shared<const Inventory>(inventory));
+  CHECK(problems().empty());
+  cluster.deploy(kMasterService, 2);
+  REQUIRE(problems() == "missing-master/// ");
+  CHECK(first().text == "no master is installed on host3");
+  cluster.model().updateHost(HostName("host3"), [](HostView& host) { host.drained = true; });
+  CHECK_FALSE(problems().contains("missing-master"));
 }
 
 TEST_CASE_FIXTURE(ThreeInstances, "each expiry is a problem and a series of its own") {
