@@ -150,8 +150,12 @@ ServiceName Inventory::accountOwnerOf(const Manifest& manifest) const {
 }
 
 ServiceName Inventory::applicationOf(const ServiceName& name) const {
-  for (const auto& [application, one] : applications)
-    if (std::ranges::count(one.processes, name) > 0) return application;
+  // A process is named APPLICATION-PROCESS, and either part may have dashes.
+  const std::string& text = name.str();
+  for (size_t dash = text.find('-'); dash != std::string::npos; dash = text.find('-', dash + 1))
+    if (const auto found = applications.find(ServiceName(text.substr(0, dash)));
+        found != applications.end() && std::ranges::contains(found->second.processes, name))
+      return found->first;
   return name;
 }
 

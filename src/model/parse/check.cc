@@ -55,11 +55,14 @@ Variables variablesOf(const Inventory& inventory, const Manifest* only) {
   add(inventory.vars);
   for (const auto& [group, vars] : inventory.group_vars) add(vars);
   for (const auto& [host, value] : inventory.hosts) add(value.vars);
-  for (const auto& [service, manifest] : inventory.services) {
-    if (only != nullptr && only != &manifest) continue;
+  const auto add_service = [&](const Manifest& manifest) {
     add(manifest.vars);
     for (const SelectedVars& entry : manifest.vars_for) add(entry.vars);
-  }
+  };
+  if (only != nullptr)
+    add_service(*only);
+  else
+    for (const auto& [service, manifest] : inventory.services) add_service(manifest);
   return variables;
 }
 
