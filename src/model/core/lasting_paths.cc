@@ -10,8 +10,12 @@ bool isDateOrNumber(std::string_view text) {
   return !text.empty() && text.find_first_not_of("0123456789-_.T:") == std::string_view::npos;
 }
 
-// Such as app.log, app.log.1, app.log-20260105.gz, and glog's app.host.user.log.INFO.DATE.PID with
-// its link app.INFO. A JVM's crash report ends in .log too.
+bool isCore(std::string_view name) {
+  return name == "core" || (name.starts_with("core.") && isDateOrNumber(name.substr(5)));
+}
+
+}  // namespace
+
 bool isLog(std::string_view name) {
   for (const std::string_view suffix : {".gz", ".bz2", ".xz", ".zst"})
     if (name.ends_with(suffix)) name.remove_suffix(suffix.size());
@@ -22,12 +26,6 @@ bool isLog(std::string_view name) {
   return name.ends_with(kLog) ||
          (at != std::string_view::npos && isDateOrNumber(name.substr(at + kLog.size())));
 }
-
-bool isCore(std::string_view name) {
-  return name == "core" || (name.starts_with("core.") && isDateOrNumber(name.substr(5)));
-}
-
-}  // namespace
 
 bool isDispensablePath(const std::string& path) {
   return std::ranges::any_of(

@@ -3,9 +3,14 @@
 
 #include <cstdint>
 #include <string>
+#include <string_view>
 #include <vector>
 
 namespace cctl {
+
+// Such as app.log, app.log.1, app.log-20260105.gz, and glog's app.host.user.log.INFO.DATE.PID with
+// its link app.INFO. A JVM's crash report ends in .log too.
+bool isLog(std::string_view name);
 
 // Whether it is, or lies in, a directory for logs, caches or temporary files.
 bool isDispensablePath(const std::string& path);

@@ -362,6 +362,16 @@ Result<OneOffRendering> renderOneOff(const HostConnection& host, GenerationReque
   return rendering;
 }
 
+// The characters of a generation's files, arguments and variables that no removed line can have.
+static std::string visibleTextOf(const protocol::GenerationSpec& spec) {
+  std::string text;
+  for (const protocol::ConfigFile& file : spec.config) text += file.content;
+  for (const std::string& word : spec.argv) text += word;
+  for (const auto& [name, value] : spec.env) text += value;
+  std::erase_if(text, [](char c) { return c == ' ' || c == '\t' || c == '\r' || c == '\n'; });
+  return text;
+}
+
 Result<protocol::GenerationSpec> renderBeside(const HostConnection& host,
                                               GenerationRequestInput input,
                                               const protocol::GenerationSpec& running) {
@@ -373,7 +383,8 @@ Result<protocol::GenerationSpec> renderBeside(const HostConnection& host,
   };
   CCTL_TRY(protocol::GenerationSpec fresh, renderGeneration(host, input));
   if (has_running_texts(fresh) || running.version != fresh.version ||
-      input.manifest->defaults < Defaults::kCurrent)
+      input.manifest->defaults < Defaults::kCurrent ||
+      visibleTextOf(fresh) != visibleTextOf(running))
     return fresh;
   Manifest as_before = *input.manifest;
   as_before.defaults = Defaults::kOf0_12;

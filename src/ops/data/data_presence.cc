@@ -213,61 +213,87 @@ Result<void> checkVolumesKept(Operation& operation, const Planned& planned, cons
   return refusals.result();
 }
 
-// An absolute `workdir` outside the shim's directories, as a mount. A move does not copy it either.
-Result<std::vector<HostMount>> workdirAsMount(Operation& operation, const Planned& planned,
-                                              const Move& move) {
-  const Manifest& manifest = planned.intent.manifest();
-  const protocol::InstanceStatus* status = planned.snapshot.current(move.from, move.id.index);
-  if (manifest.container || !manifest.workdir || status == nullptr) return std::vector<HostMount>();
-  CCTL_TRY(const auto spec, generationOn(operation, {move.id, move.from}, status->generation));
-  CCTL_TRY(const HostConnection* host, operation.fleet.await(move.from));
-  if (!spec.workdir.starts_with('/') || spec.workdir == "/" ||
-      spec.workdir.starts_with(host->root + "/"))
-    return std::vector<HostMount>();
-  HostMount mount;
-  mount.host = mount.inside = spec.workdir;
-  return std::vector{mount};
-}
-
-// Refuses a move if a mount has files on the source and none on the target, because a move copies
-// no mount. The source is asked only if that matters, because its disk may hang.
-Result<void> checkMountsFollow(Operation& operation, const Planned& planned, const Move& move) {
-  const Intent& intent = planned.intent;
-  protocol::StorageUse use = protocol::storageUseOf(intent.manifest().container, true);
-  CCTL_TRY(const std::vector<HostMount> workdir, workdirAsMount(operation, planned, move));
-  use.mounts.append_range(workdir);
-  std::vector<std::string> paths = writtenMounts(use.mounts);
-  if (paths.empty()) return {};
-  operation.warnOnce(
-      move.id.text(),
-      fmt::format("a move does not copy `{}`, so it gets what {} has in {}",
-                  workdir.empty() ? "mounts" : "workdir", move.to, fmt::join(paths, ", ")));
-  if (intent.without_data) return {};
+// Warns that a move does not copy the `paths` of this key. Returns whether to examine them.
+Result<bool> announceUncopied(Operation& operation, const Planned& planned, const Move& move,
+                              std::string_view key, const std::vector<std::string>& paths) {
+  operation.warnOnce(move.id.text(),
+                     fmt::format("a move does not copy `{}`, so it gets what {} has in {}", key,
+                                 move.to, fmt::join(paths, ", ")));
+  if (planned.intent.without_data) return false;
   for (const HostName& name : {move.from, move.to}) {
     CCTL_TRY(const HostConnection* host, operation.fleet.await(name));
-    if (host->asleep || host->bare) return {};
+    if (host->asleep || host->bare) return false;
   }
-  CCTL_TRY(const auto target, examine(operation, {move.id, move.to}, use));
-  // A filled mount is shared storage, but a workdir may have other files, as a home directory does.
-  if (workdir.empty())
-    for (const std::string& path : target.storage.filled) std::erase(paths, path);
-  if (paths.empty()) return {};
+  return true;
+}
+
+// Those of `paths` that have files on the source of the move.
+Result<std::vector<std::string>> findFilesLeft(Operation& operation, const Move& move,
+                                               const protocol::StorageUse& use,
+                                               std::vector<std::string> paths) {
+  if (paths.empty()) return paths;
   CCTL_TRY(const auto source, examine(operation, {move.id, move.from}, use));
+  std::erase_if(paths, [&](const std::string& path) {
+    return !std::ranges::contains(source.storage.filled, path) &&
+           source.storage.displaced_by != path;
+  });
+  return paths;
+}
+
+// The advice is a deploy, because neither `drain` nor `migrate` moves a stopped instance.
+std::string describeFilesLeft(const Move& move) {
+  return fmt::format(
+      "its files would stay on {2}\nto keep them, mount them on {1} too; or run 'clusterctl stop "
+      "{0}', copy them, deploy with a `place` that has {1} instead of {2}, and start it",
+      move.id, move.to, move.from);
+}
+
+// Refuses a move if a mount has files on the source and none on the target. One that has files on
+// both is shared storage. The source is asked only if that matters, because its disk may hang.
+Result<void> checkMountsFollow(Operation& operation, const Planned& planned, const Move& move) {
+  const protocol::StorageUse use =
+      protocol::storageUseOf(planned.intent.manifest().container, true);
+  std::vector<std::string> paths = writtenMounts(use.mounts);
+  if (paths.empty()) return {};
+  CCTL_TRY(const bool examines, announceUncopied(operation, planned, move, "mounts", paths));
+  if (!examines) return {};
+  CCTL_TRY(const auto target, examine(operation, {move.id, move.to}, use));
+  for (const std::string& path : target.storage.filled) std::erase(paths, path);
+  CCTL_TRY(paths, findFilesLeft(operation, move, use, paths));
   Refusals refusals;
-  // The advice is a deploy, because neither `drain` nor `migrate` moves a stopped instance.
   for (const std::string& path : paths)
-    if (std::ranges::count(source.storage.filled, path) > 0 || source.storage.displaced_by == path)
-      refusals.add(
-          fail(Code::kRefused,
-               "{0} was not moved, because its {4} {1} is {6} {2}, and its files would "
-               "stay on {3}\nto keep them, mount them on {2} too; or run 'clusterctl stop {0}', "
-               "copy them, deploy with a `place` that has {2} instead of {3}, and start "
-               "it\n--without-data goes on with {7}, and still copies the {5}",
-               move.id, path, move.to, move.from, workdir.empty() ? "mount" : "workdir",
-               workdir.empty() ? "volumes" : "data directory",
-               workdir.empty() ? "empty on" : "not copied to",
-               workdir.empty() ? "the empty mount" : "the workdir that is there, as for NFS"));
+    refusals.add(fail(Code::kRefused,
+                      "{} was not moved, because its mount {} is empty on {}, and {}\n"
+                      "--without-data goes on with the empty mount, and still copies the volumes",
+                      move.id, path, move.to, describeFilesLeft(move)));
   return refusals.result();
+}
+
+// Refuses a move if an absolute `workdir` outside the shim's directories has files on the source.
+// Files on the target prove nothing, because a home directory has some everywhere.
+Result<void> checkWorkdirFollows(Operation& operation, const Planned& planned, const Move& move) {
+  const Manifest& manifest = planned.intent.manifest();
+  const protocol::InstanceStatus* status = planned.snapshot.current(move.from, move.id.index);
+  if (manifest.container || !manifest.workdir || status == nullptr) return {};
+  CCTL_TRY(const auto spec, generationOn(operation, {move.id, move.from}, status->generation));
+  CCTL_TRY(const HostConnection* host, operation.fleet.await(move.from));
+  const std::string& workdir = spec.workdir;
+  if (!workdir.starts_with('/') || workdir == "/" || workdir.starts_with(host->root + "/"))
+    return {};
+  protocol::StorageUse use = protocol::storageUseOf(manifest.container, true);
+  HostMount& mount = use.mounts.emplace_back();  // a shim surveys only mounts
+  mount.host = mount.inside = workdir;
+  std::vector<std::string> paths = writtenMounts(use.mounts);
+  if (paths.empty()) return {};
+  CCTL_TRY(const bool examines, announceUncopied(operation, planned, move, "workdir", paths));
+  if (!examines) return {};
+  CCTL_TRY(paths, findFilesLeft(operation, move, use, paths));
+  if (paths.empty()) return {};
+  return fail(Code::kRefused,
+              "{} was not moved, because its workdir {} is not copied to {}, and {}\n"
+              "--without-data goes on with the workdir that is there, as for NFS, and still copies "
+              "the data directory",
+              move.id, workdir, move.to, describeFilesLeft(move));
 }
 
 // A service that `place` ties to one host keeps data in its mounts, also without `stateful`.
@@ -341,8 +367,10 @@ Result<Placement> checkDataPresent(Operation& operation, const Planned& planned)
       refusals.add(checkVolumesKept(operation, planned, where, use, found.storage));
   }
   for (const Move& move : itemsOf<CopyDataStep>(planned.plan))
-    if (!intent.handovers.at(move.id).restore)
+    if (!intent.handovers.at(move.id).restore) {
       refusals.add(checkMountsFollow(operation, planned, move));
+      refusals.add(checkWorkdirFollows(operation, planned, move));
+    }
   CCTL_CHECK(refusals.result());
   return accepted;
 }

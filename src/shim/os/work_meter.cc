@@ -35,8 +35,7 @@ bool WorkMeter::addWrittenFiles(int pid, Sample& sample) {
         (access.st_mode & S_IWUSR) == 0)
       continue;
     const std::string name = target.substr(target.rfind('/') + 1);
-    const bool is_log = isDispensableFile(name, 1) && !isTransientFile(name);
-    std::set<FileState>& files = is_log ? sample.written_logs : sample.written_files;
+    std::set<FileState>& files = isLog(name) ? sample.written_logs : sample.written_files;
     struct statx file{};  // cached, so that a network file system cannot block the loop
     if (::statx(AT_FDCWD, link.c_str(), AT_STATX_DONT_SYNC, STATX_BASIC_STATS, &file) == 0 &&
         S_ISREG(file.stx_mode))

@@ -126,3 +126,25 @@ TEST_CASE("endpoints that fit only with a short version are refused while planni
   REQUIRE(!spec);
   CHECK(spec.error().code == Code::kBadInput);
 }
+
+TEST_CASE("the empty line that 0.12.0 has left for a section restarts no process") {
+  const std::string script = R"("a\n{{#vars.on}}\nb\n{{/vars.on}}\nc")";
+  for (const std::string& lines :
+       {"run: [bin/s, " + script + "]\n", "run: [bin/s]\nenv: {A: " + script + "}\n",
+        "run: [bin/s]\nhooks: {pre_start: [bin/h, " + script + "]}\n"}) {
+    CAPTURE(lines);
+    RenderCase one("", "place: {hosts: [host1]}\nvars: {on: false}\n" + lines);
+    Manifest& manifest = one.inventory.services.at(ServiceName("s"));
+    const auto texts = [](const protocol::GenerationSpec& spec) {
+      return std::tuple(spec.argv, spec.env, spec.pre_start);
+    };
+    manifest.defaults = Defaults::kOf0_12;
+    protocol::GenerationSpec running = ops::renderGeneration(one.host, one.input).value();
+    manifest.defaults = Defaults::kCurrent;
+    const protocol::GenerationSpec fresh = ops::renderGeneration(one.host, one.input).value();
+    REQUIRE((texts(fresh) != texts(running)));
+    CHECK((texts(ops::renderBeside(one.host, one.input, running).value()) == texts(running)));
+    running.env["REMOVED"] = "since";
+    CHECK((texts(ops::renderBeside(one.host, one.input, running).value()) == texts(fresh)));
+  }
+}
