@@ -419,7 +419,7 @@ void followUpCommits(GroupRun& run, const Change& change, const std::vector<Plan
     for (const std::string& route : run.outcomes[i].routes)
       operation.events.step(wanted.service.str(), route);
     warnAfterRollout(operation, wanted, plans[i]);
-    if (const auto dead = findDeadAddress(operation, plans[i]))
+    if (const auto dead = checkFirstAddress(operation, plans[i]))
       run.outcomes[i].failures.push_back(*dead);
     if (has_failure && wanted.hasHooks() && wanted.manifest().hooks.post_deploy &&
         !wanted.options.canary_only)

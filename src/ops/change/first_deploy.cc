@@ -5,6 +5,8 @@
 #include "model/config/dependency_graph.h"
 #include "ops/change/observe_intent.h"
 #include "ops/core/probe.h"
+#include "ops/effects/effects.h"
+#include "ops/plan/desired_edits.h"
 #include "ops/ports/dead_address.h"
 #include "ops/ports/exposure.h"
 #include "ops/ports/outside_check.h"
@@ -89,14 +91,25 @@ void warnOfExposedPorts(Operation& operation, const WantedService& wanted, const
     std::ignore = warnIfExposed(operation, *manifest);  // the deploy itself has succeeded
 }
 
-std::optional<InstanceFailure> findDeadAddress(Operation& operation, const Planned& planned) {
+std::optional<InstanceFailure> checkFirstAddress(Operation& operation, const Planned& planned) {
   const Manifest& manifest = planned.intent.manifest();
-  if (!planned.snapshot.desired.version.empty() || !wereAllPortsSilent(operation, manifest))
+  const Desired& before = planned.snapshot.desired;
+  const bool was_dead = before.has_dead_address;
+  if (was_dead ? planned.intent.action != Action::kDeploy
+               : !before.version.empty() || !wereAllPortsSilent(operation, manifest))
     return std::nullopt;
   const auto published = readEndpoints(operation.registers, manifest.service);
   if (!published || published->endpoints.empty()) return std::nullopt;
   const Endpoint& first = published->endpoints.front();
-  std::string why = whyAddressIsDead(operation, manifest, first);
+  const bool is_exempt = std::ranges::any_of(
+      manifest.ports, [](const Port& port) { return port.local || port.socket || port.udp; });
+  std::string why = is_exempt ? "" : whyAddressIsDead(operation, manifest, first);
+  if (why.empty() == was_dead)
+    if (const auto recorded = recordEdit(operation, manifest.service, recordDeadAddress(!was_dead));
+        !recorded)
+      operation.events.warning(
+          manifest.service.str(),
+          "the state of its address was not recorded: " + recorded.error().message);
   if (why.empty()) return std::nullopt;
   return InstanceFailure{first.instance, first.host, std::move(why)};
 }

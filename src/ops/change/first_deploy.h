@@ -17,6 +17,7 @@ void warnOfExposedPorts(Operation& operation, const WantedService& wanted, const
 void warnOfClosedPorts(Operation& operation, const WantedService& wanted, const Intent& intent);
 
 // After a first rollout: the failure of an instance that no client can reach. One stands for all.
-std::optional<InstanceFailure> findDeadAddress(Operation& operation, const Planned& planned);
+// It records that, so that later deploys fail too until the program listens at its address.
+std::optional<InstanceFailure> checkFirstAddress(Operation& operation, const Planned& planned);
 
 }  // namespace cctl::ops

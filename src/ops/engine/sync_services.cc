@@ -7,8 +7,10 @@
 #include "ops/core/contacts.h"
 #include "ops/core/observe.h"
 #include "ops/core/operation.h"
+#include "ops/effects/effects.h"
 #include "ops/engine/dependants.h"
 #include "ops/engine/spread_values.h"
+#include "ops/plan/desired_edits.h"
 #include "ops/rendering/deployed.h"
 #include "ops/rendering/unrecorded_version.h"
 #include "ops/state/supervision.h"
@@ -29,22 +31,34 @@ RepairPolicy policyFor(const Snapshot& snapshot, Extent extent, const Changed& c
   return policy;
 }
 
+// The version of a deploy that the registry has missed, or "". The registry may know its release.
+// Then the sign is an instance that clients were not sent to, and whose version was never deployed.
+std::string findMissedDeploy(Operation& operation, const Snapshot& snapshot, const Reconciled& done,
+                             Extent extent) {
+  const Desired& desired = snapshot.desired;
+  for (const Drift& one : done.repaired) {
+    if (one.kind != Wrong::kUnpublished || !one.endpoint || !desired.rolling_to.empty()) continue;
+    const std::string& version = one.endpoint->version.str();
+    if (version != desired.version && !desired.left_on.contains(one.host.str()) &&
+        !desired.targets.behind.contains(one.id.index) &&
+        !std::ranges::contains(desired.good, version, &GoodSpec::version))
+      return version;
+  }
+  return extent == Extent::kCommand ? "" : findUnrecordedVersion(operation, snapshot).value_or("");
+}
+
 void warnOfRemaining(Operation& operation, const Snapshot& snapshot, const Reconciled& done,
-                     const RepairPolicy& policy, Extent extent) {
+                     const RepairPolicy& policy, Extent extent, const std::string& missed) {
   const Desired& desired = snapshot.desired;
   if (const std::string left = retiredInPart(snapshot.service, desired); !left.empty()) {
     if (extent != Extent::kCommand) operation.events.warning(snapshot.service.str(), left);
     return;
   }
-  const bool has_outdated = std::ranges::contains(done.remaining, Wrong::kOutdated, &Drift::kind);
-  const std::string unrecorded = extent != Extent::kCommand && has_outdated
-                                     ? findUnrecordedVersion(operation, snapshot).value_or("")
-                                     : "";
-  if (!unrecorded.empty())
+  if (!missed.empty())
     operation.warnOnce(snapshot.service.str(),
-                       describeUnrecordedVersion(operation.inventory(), snapshot, unrecorded));
+                       describeUnrecordedVersion(operation.inventory(), snapshot, missed));
   for (const Drift& one : done.remaining) {
-    if (one.kind == Wrong::kOutdated && !unrecorded.empty()) continue;
+    if (one.kind == Wrong::kOutdated && !missed.empty()) continue;
     const bool is_left = one.kind == Wrong::kOrphan && desired.left_on.contains(one.host.str()) &&
                          extent != Extent::kDrySync;
     const bool is_news = one.kind == Wrong::kInterrupted
@@ -60,15 +74,6 @@ void warnOfRemaining(Operation& operation, const Snapshot& snapshot, const Recon
       warnOfUnreachable(operation, HostName(host),
                         "unreachable, so old processes might still be running there; a master or "
                         "'clusterctl sync' cleans up when the host is back");
-  for (const Drift& one : done.repaired)
-    if (one.kind == Wrong::kUnpublished && desired.rolling_to.empty() &&
-        one.endpoint->version.str() != desired.version)
-      operation.warnOnce(
-          snapshot.service.str(),
-          fmt::format("{0} runs, and the registry knows of {1} only: it has missed a deploy. "
-                      "'clusterctl deploy {2} {0}' tells it; 'clusterctl apply {2} --set {2}={1}' "
-                      "goes back",
-                      one.endpoint->version, desired.version, snapshot.service));
 }
 
 void addToSynced(const Snapshot& snapshot, const Reconciled& done, Extent extent,
@@ -147,7 +152,12 @@ Result<void> reconcileServices(Operation& operation, ObservedCluster& cluster, E
     Result<Reconciled> reconciled = reconcile(operation, snapshot->second, policy);
     if (!reconciled || reconciled->has_acted) cluster.whole.reset();
     CCTL_TRY(const Reconciled done, std::move(reconciled));
-    warnOfRemaining(operation, snapshot->second, done, policy, extent);
+    const std::string missed = findMissedDeploy(operation, snapshot->second, done, extent);
+    if (extent != Extent::kDrySync && !missed.empty() &&
+        missed != snapshot->second.desired.missed_version)
+      CCTL_CHECK(
+          recordEdit(operation, service, recordMissedDeploy(missed, snapshot->second.desired)));
+    warnOfRemaining(operation, snapshot->second, done, policy, extent, missed);
     addToSynced(snapshot->second, done, extent, synced);
   }
   return {};

@@ -178,6 +178,7 @@ void commitPlaces(const Intent& intent, const PlanOutcome& outcome, Desired& des
   std::erase_if(desired.held, [&](const auto& one) { return !placed.contains(one.first); });
   desired.prefers_nat |= desired.version.empty();
   desired.version = intent.setting.version.str();
+  desired.missed_version.clear();
   desired.data_of = intent.manifest().data_of.str();
   desired.spec_digest = intent.setting.digest();
   const ServiceName application = intent.setting.inventory->applicationOf(intent.service());
@@ -373,6 +374,7 @@ DesiredEdit adoptLostDeploy(GoodSpec deployed) {
   return {[deployed = std::move(deployed)](Desired& desired) {
     desired.version = deployed.version;
     desired.spec_digest = deployed.spec;
+    desired.missed_version.clear();
     desired.targets = {};
     recordGood(desired, deployed);
   }};
@@ -389,6 +391,18 @@ DesiredEdit forgetSkips(std::set<HostName> hosts, uint64_t revision) {
     if (revision != 0 && desired.revision != revision) return;
     for (const HostName& host : hosts) desired.left_on.erase(host.str());
   }};
+}
+
+DesiredEdit recordMissedDeploy(std::string version, const Desired& seen) {
+  return {[version = std::move(version), seen](Desired& desired) {
+    if (desired.spec_digest == seen.spec_digest && desired.good == seen.good &&
+        desired.rolling_to == seen.rolling_to)
+      desired.missed_version = version;
+  }};
+}
+
+DesiredEdit recordDeadAddress(bool is_dead) {
+  return {[is_dead](Desired& desired) { desired.has_dead_address = is_dead; }};
 }
 
 DesiredEdit recordDifferences(std::vector<Drift> differences, const Snapshot& snapshot) {

@@ -43,6 +43,9 @@ DesiredEdit adoptLostDeploy(GoodSpec deployed);
 DesiredEdit recordSkips(std::set<HostName> hosts);
 // Without effect if the register no longer has `revision` (0: any).
 DesiredEdit forgetSkips(std::set<HostName> hosts, uint64_t revision = 0);
+// Without effect if a rollout has begun or ended since `seen` was read.
+DesiredEdit recordMissedDeploy(std::string version, const Desired& seen);
+DesiredEdit recordDeadAddress(bool is_dead);
 // What the reconciler has found on the hosts that answered.
 DesiredEdit recordDifferences(std::vector<Drift> differences, const Snapshot& snapshot);
 // Moves count where clients are sent, even if that host is unreachable.

@@ -10,7 +10,8 @@
 
 namespace cctl::ops {
 
-// Empty if there is none. It reads a register only for an instance with an unexpected version.
+// Empty if there is none. One that `sync` has recorded counts even if its host does not answer. It
+// reads a register only for an instance with an unexpected version.
 [[nodiscard]] Result<std::string> findUnrecordedVersion(Operation& operation,
                                                         const Snapshot& snapshot);
 

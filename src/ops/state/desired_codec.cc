@@ -74,7 +74,8 @@ CCTL_DESCRIBE(StoredDesired) {
   v.added("prefers_nat", d.prefers_nat), v.added("data_of", d.data_of);
   v.added("awaits_restore", d.awaits_restore), v.added("task_run", d.task_run);
   v.added("settings", m.settings), v.added("targets", m.targets), v.added("changes", m.changes);
-  v.added("scale", m.scale);
+  v.added("scale", m.scale), v.maybe("missed_version", d.missed_version);
+  v.maybe("dead_address", d.has_dead_address);
 }
 
 namespace {

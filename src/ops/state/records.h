@@ -77,6 +77,10 @@ struct Desired {
   std::optional<TaskRun> task_run;
   std::string data_of;         // of the deployed manifest
   std::optional<Scale> scale;  // see scaleFor()
+  // A version that `sync` has found on a host, and whose deploy the registry has missed. The next
+  // rollout clears it.
+  std::string missed_version;
+  bool has_dead_address = false;  // no client could connect since the first deploy
 
   bool isRetired() const { return spec_digest.empty() && !version.empty(); }  // in part
   std::string unfinished() const;  // "2.0.0 by alice@ws1"; empty: there is none

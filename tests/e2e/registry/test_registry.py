@@ -545,8 +545,11 @@ class FiveHosts(RegistryTest):
         self.assertNotIn("web/", c.run("sync", check=4).stdout)
         notes = {one["note"] for one in c.instances("web", check=4).values()}
         self.assertEqual(notes, {"the registry has 1.0.0: see 'clusterctl plan web'"})
+        self.assertEqual(self.value(c, "desired/web")["missed_version"], "1.1.0")
+        self.assertIn("has missed a deploy of 1.1.0", c.run("apply", "web", "--yes", check=7).stderr)
         c.run("deploy", "web", "1.1.0")
         self.assertEqual({one["note"] for one in c.instances("web", check=4).values()}, {""})
+        self.assertNotIn("missed_version", self.value(c, "desired/web"))
 
     def test_members_come_and_go_and_the_registry_is_recovered_from_what_is_left(self):
         c = self.cluster(5)
