@@ -52,6 +52,11 @@ class Adding(unittest.TestCase):
         command = [CLUSTERCTL, "-i", self.home, "-o", "json", "release", "show", "web", "1"]
         return json.loads(subprocess.run(command, capture_output=True, check=True).stdout)
 
+    def test_a_layer_may_be_empty_or_lack_its_end_marker(self):
+        image = Image([layer(file("a", "1"))[:1024], b"", layer(file("b", "2"))], Cmd=["/a"])
+        self.assertIn("(added)", self.add(image.oci(self.home / "oci", compression=1))[1])
+        self.assertLessEqual({"content/a", "content/b"}, {one["path"] for one in self.shown()["files"]})
+
     def test_the_tag_and_the_platform_choose_among_saved_images(self):
         wanted = Image([layer(file("wanted"))])
         others = {"shop:0": Image([layer(file("old"))]), "shop:2": Image([layer(file("new"))])}

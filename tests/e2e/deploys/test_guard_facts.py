@@ -156,6 +156,38 @@ class OneHost(Services, SharedCluster):
         for name, bind, code in ("inner", "127.0.0.1", 2), ("outer", "0.0.0.0", 0):
             self.service(name, run=["/bin/sh", "-c", f"exec nc -lk {bind} $PORT"], ports={"main": "auto"})
             self.c.run("deploy", name, check=code)
+        self.c.run("deploy", "inner", check=2)
+        self.c.run("deploy", "inner", "--force", check=2)
+        self.c.edit("inner", "127.0.0.1", "0.0.0.0")
+        self.c.run("deploy", "inner")
+
+    def test_keys_of_an_unmarked_release_are_closed_or_named(self):
+        def readable():
+            return [version for version in "12" if self.c.live_path(1, f"services/old/{version}").stat().st_mode & 1]
+
+        self.c.manifest("old", "service: old\nplace: {hosts: [host1]}\nrun: [bin/run]\nupgrade: {observe: 0s}\n")
+        key = f"-----BEGIN PRIVATE KEY-----\n{'A' * 64}\n-----END PRIVATE KEY-----\n"
+        for version in "12":  # today's client would mark a key, so it is written on the host
+            self.c.release("old", version, {"bin/run": f"#!/bin/sh\n# {version}\nexec sleep 9999\n",
+                                            "tls.key": "-" * len(key)})
+            self.c.run("deploy", "old", version)
+        self.c.kill_shim(1)
+        self.c.run("status", "old", check=None)
+        self.c.run("sync")
+        wait_for(lambda: readable() == ["2"], what="the closed release")
+        self.c.live_path(1, "services/old/2/tls.key").write_text(key)
+        self.assertIn("private key in tls.key of old 2", self.c.run("doctor", check=None).stdout)
+        self.c.run("rollback", "old", "--yes")
+        self.assertIn("1", readable())
+        self.c.run("retire", "old", "--yes")
+
+    def test_an_account_that_cannot_be_created_names_the_cause(self):
+        self.service("late")
+        self.c.bed.exec(1, "mount", "--bind", "-o", "ro", "/etc", "/etc")
+        try:
+            self.assertIn("/etc is read-only; write `user`", self.c.run("deploy", "late", check=None).stderr)
+        finally:
+            self.c.bed.exec(1, "umount", "/etc")
 
     def test_an_interrupt_ends_the_pre_stop_hook(self):
         self.service("member", hooks={"pre_stop": {"run": ["/bin/sleep", "7777"], "timeout": "1h"}})
