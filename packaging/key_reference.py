@@ -242,6 +242,9 @@ def generated_files() -> dict[Path, str]:
         text = schema_text(kind)
         files[TOP / f"inventory/schemas/{kind}.json"] = text
         files[SOURCES / f"{kind}.inc"] = f'// {GENERATED}\nR"json({text})json"\n'
+    # model/config/key_classes.cc does not compile unless it has a row for each.
+    keys = "".join(f'"{path}",\n' for path in sorted(keys_of("service")))
+    files[SOURCES / "service_keys.inc"] = f"// {GENERATED}\n{keys}"
     return files
 
 

@@ -21,6 +21,15 @@ bool CommandRow::isOn(Surface surface) const {
   return remote != RemoteOperands::kClosed && remote != RemoteOperands::kUpload;
 }
 
+// The exceptions know no services, or must not wait for a registry that they may be meant to
+// repair.
+bool CommandRow::seesTeams() const {
+  constexpr std::string_view kExceptions[] = {"bootstrap", "exec",   "import", "ping",  "play",
+                                              "registry",  "render", "schema", "serve", "token"};
+  return needs == CommandNeeds::kHosts &&
+         !std::ranges::contains(kExceptions, name.substr(0, name.find(' ')));
+}
+
 std::vector<CommandOption> CommandRow::optionsOn(Surface surface) const {
   std::vector<CommandOption> offered;
   if (!isOn(surface)) return offered;
@@ -50,7 +59,8 @@ const CommandRow* findCommandRow(const std::vector<std::string>& words) {
 std::vector<std::string_view> commandsForTokens() {
   std::vector<std::string_view> names;
   for (const CommandRow& row : commandRows())
-    if (row.role != LeastRole::kNone && row.remote != RemoteOperands::kClosed)
+    if (row.role != LeastRole::kNone && row.role != LeastRole::kTeam &&
+        row.remote != RemoteOperands::kClosed)
       names.push_back(row.name);
   return names;
 }

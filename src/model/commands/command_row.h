@@ -24,6 +24,7 @@ enum class LeastRole {
   kOperate,
   kDeploy,  // for the token's own services; the command must not place instances or take them out
   kRead,    // every role
+  kTeam,    // only a team's deploy token
 };
 
 // The operands that a master accepts from a client's command line.
@@ -34,6 +35,7 @@ enum class RemoteOperands {
   kTargets,
   kServiceAndVersion,
   kServiceAndCount,
+  kServiceAndCommand,
   kSignalAndTargets,
   kHostOrInstance,
   kNone,
@@ -67,6 +69,8 @@ struct CommandRow {
   // Opens a command of the role operate to a token that is limited to services. It must change
   // nothing but the services that it names.
   bool keeps_to_services = false;
+  // Opens a command of the role operate to a team's deploy token.
+  bool for_teams = false;
   // Opens it to the role oncall, with only these options.
   std::optional<std::string_view> on_call{};
   RemoteOperands remote = RemoteOperands::kClosed;
@@ -82,6 +86,8 @@ struct CommandRow {
   std::string_view not_in_playbook{};
 
   bool isOn(Surface surface) const;
+  // Whether its inventory needs the deployed services of teams, which takes the registry.
+  bool seesTeams() const;
   std::vector<CommandOption> optionsOn(Surface surface) const;  // empty if it is closed there
 };
 
@@ -90,7 +96,7 @@ std::span<const CommandRow> commandRows();
 // Null if there is no such command.
 const CommandRow* findCommandRow(std::string_view name);
 const CommandRow* findCommandRow(const std::vector<std::string>& words);
-// The commands that a master runs for a client with a token.
+// The commands that a master runs for a client with a token. Teams have further ones.
 std::vector<std::string_view> commandsForTokens();
 
 }  // namespace cctl

@@ -76,6 +76,20 @@ std::set<HostName> Inventory::hostsWithViews(const ServiceName* of) const {
   return hosts_with;
 }
 
+const Team* Inventory::teamOf(const ServiceName& name) const {
+  if (name.str().starts_with(kReservedPrefix) || (consul && consul->names.contains(name.str())))
+    return nullptr;
+  for (const auto& [key, one] : teams)
+    if (one.matches(name.str())) return &one;
+  return nullptr;
+}
+
+bool Inventory::showsVariable(const Manifest& manifest, const std::string& name) const {
+  if (manifest.team.empty()) return true;
+  const auto owner = teams.find(manifest.team);
+  return owner != teams.end() && owner->second.used_variables.contains(name);
+}
+
 const Host* Inventory::findHost(const HostName& name) const {
   const auto found = hosts.find(name);
   return found == hosts.end() ? nullptr : &found->second;
@@ -109,6 +123,10 @@ Result<const Manifest*> Inventory::service(std::string_view name) const {
     return fail(Code::kBadInput, "there is no service \"{}\"; add `ingress` to cluster.yaml", name);
   if (name == kConsulService)
     return fail(Code::kBadInput, "there is no service \"{}\"; add `consul` to cluster.yaml", name);
+  if (const Team* owner = teamOf(ServiceName(std::string(name))))
+    return fail(Code::kBadInput,
+                "the team {} has not deployed \"{}\"; it does so from its own repository",
+                owner->name, printable(name));
   if (is_partial)
     return fail(Code::kBadInput,
                 "cannot look up \"{}\" while a manifest in {} has errors; 'clusterctl validate' "

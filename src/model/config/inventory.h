@@ -3,6 +3,7 @@
 
 #include <cstdint>
 #include <map>
+#include <memory>
 #include <optional>
 #include <set>
 #include <string>
@@ -13,6 +14,7 @@
 #include "model/config/ingress.h"
 #include "model/config/manifest.h"
 #include "model/config/master_settings.h"
+#include "model/config/team.h"
 #include "model/core/names.h"
 #include "model/core/problem.h"
 #include "model/core/sign_off.h"
@@ -101,6 +103,15 @@ struct Application {
 // See pinned_inputs.h.
 using PinnedInputs = std::map<std::string, std::optional<std::string>>;
 
+// The deployed spec of a team's service; see team_inventory.h.
+struct StandIn {
+  std::string digest;
+  ServiceName application;  // empty unless it was deployed as a process
+  Manifest manifest;
+  std::map<std::string, Template> templates;
+};
+using StandIns = std::map<ServiceName, std::shared_ptr<const StandIn>>;
+
 struct Inventory {
   std::string directory;  // as the user named it
   std::string digest;     // sha256 over the files it was read from; empty: made by hand
@@ -147,6 +158,17 @@ struct Inventory {
   std::map<std::string, Template> templates;
   bool is_partial = false;  // it lacks the services whose manifests have errors
   std::vector<Problem> warnings;  // those of `validate`
+  std::map<std::string, Team> teams;
+  std::string team;    // set in a team's own inventory, which has no hosts
+  StandIns stand_ins;  // `services` has them too, unless a team has sent newer manifests
+  std::shared_ptr<const Inventory> written;  // set once stand-ins were added
+
+  // Without the services of teams.
+  const Inventory& asWritten() const { return written ? *written : *this; }
+  // The team to which cluster.yaml gives the name of a service or an application, or null.
+  const Team* teamOf(const ServiceName& name) const;
+  // Whether the manifest's templates see this variable of the cluster, a group or a host.
+  bool showsVariable(const Manifest& manifest, const std::string& name) const;
 
   // Where views are written: any, or those that show this service. The ingress counts as a view of
   // each service that has a route.

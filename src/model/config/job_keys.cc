@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "model/config/defaults.h"
+#include "model/config/key_classes.h"
 #include "model/config/pinned_inputs.h"
 #include "model/core/utf8.h"
 #include "model/parse/applications.h"
@@ -22,8 +23,9 @@ KeyLevel levelBelow(KeyLevel level, const std::string& key) {
 }
 
 bool isJobKey(KeyLevel level, const std::string& key) {
-  return (level == KeyLevel::kManifest || level == KeyLevel::kProcess) &&
-         std::ranges::count(kJobKeys, key) > 0;
+  const KeyRow* row = findKeyRow(key);
+  return (level == KeyLevel::kManifest || level == KeyLevel::kProcess) && row != nullptr &&
+         row->for_jobs;
 }
 
 void addOperatorEdits(const Node& own, const Node& of_job, KeyLevel level,

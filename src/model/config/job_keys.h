@@ -1,4 +1,5 @@
-// The part of a manifest that a CI job may change, if its token has `--settings`. Pure.
+// The part of a manifest that a CI job may change, if its token has `--settings`. key_classes.h
+// says which keys those are. Pure.
 #pragma once
 
 #include <map>
@@ -9,10 +10,6 @@
 #include "model/config/inventory.h"
 
 namespace cctl {
-
-// They decide only what the service's own user runs, and a release decides that anyway. Every other
-// key belongs to operators.
-inline constexpr std::string_view kJobKeys[] = {"env", "run", "hooks", "check", "health"};
 
 // The files of a service or an application.
 struct ServiceFiles {
@@ -27,7 +24,7 @@ ServiceFiles serviceFilesOf(const Inventory& inventory, const ServiceName& appli
 // "processes.mailer".
 std::vector<std::string> findOperatorEdits(const Node& own, const Node& of_job);
 
-// `inventory` with the job's values for kJobKeys, and its text of the templates that the
+// `inventory` with the job's values for its keys, and its text of the templates that the
 // application uses. Nothing else of the job's files is read. kBadInput if such a value is
 // malformed.
 [[nodiscard]] Result<Inventory> withJobKeys(Inventory inventory, const ServiceName& application,

@@ -334,6 +334,11 @@ struct Manifest {
   std::string repository;              // whose tags are the versions; empty for `image: true`
   std::optional<BuildSettings> build;  // `source` lacks it, and so do specs and installed masters
 
+  // The team whose token has deployed it, which its spec records; empty for an operator's. Its
+  // templates see only that team's values, and its processes are confined.
+  std::string team;
+  bool is_stand_in = false;  // see team_inventory.h
+
   Defaults defaults = Defaults::kCurrent;
   Location where;  // of the file
   Node source;     // the file with its overrides merged: what the spec digest is made of

@@ -55,14 +55,15 @@ VariablePaths falseVarsOf(const Manifest& manifest,
 
 // nlohmann keeps keys sorted, which makes the text canonical.
 std::string specText(Json manifest, Json templates, const Version& version,
-                     const VariablePaths& false_vars, const std::optional<BackupSettings>& backup,
-                     Defaults defaults) {
+                     const VariablePaths& false_vars, const Manifest& parsed, Defaults defaults) {
+  const std::optional<BackupSettings>& backup = parsed.backup;
   Json spec{{"format", 1},
             {"manifest", std::move(manifest)},
             {"templates", std::move(templates)},
             {"version", version.str()}};
   if (defaults != Defaults::kUpTo0_11) spec["defaults"] = defaults;
   if (!false_vars.empty()) spec[kFalseVarsKey] = false_vars;
+  if (!parsed.team.empty()) spec["team"] = parsed.team;
   if (backup) {
     spec["backups"]["repository"] = backup->repository.url.text;
     for (const auto& [name, value] : backup->repository.env)
@@ -75,7 +76,7 @@ std::string specText(const Spec& spec, Json manifest) {
   Json templates = Json::object();
   for (const auto& [name, content] : spec.templates) templates[name] = content.text;
   return specText(std::move(manifest), std::move(templates), spec.version,
-                  falseVarsOf(spec.manifest, spec.templates), spec.manifest.backup,
+                  falseVarsOf(spec.manifest, spec.templates), spec.manifest,
                   spec.manifest.defaults);
 }
 
@@ -90,7 +91,7 @@ std::string specText(const Inventory& inventory, const Manifest& manifest, const
     if (const auto found = inventory.templates.find(route.page); found != inventory.templates.end())
       templates[route.page] = found->second.text;
   return specText(manifestOf(manifest), std::move(templates), version,
-                  falseVarsOf(manifest, inventory.templates), manifest.backup, defaults);
+                  falseVarsOf(manifest, inventory.templates), manifest, defaults);
 }
 
 }  // namespace
@@ -150,6 +151,7 @@ Result<Spec> parseSpec(std::string_view text) {
   Spec spec;
   CCTL_TRY(spec.version, parseVersion(version.get<std::string>()));
   CCTL_TRY(spec.manifest, parseManifest(manifest, readFalseVars(json), defaults.get<Defaults>()));
+  if (const Json team = json.value("team", Json()); team.is_string()) spec.manifest.team = team;
   if (spec.manifest.backup) {
     CCTL_TRY(spec.manifest.backup->repository, parseRepository(json.value("backups", Json())));
   }

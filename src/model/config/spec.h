@@ -13,7 +13,8 @@ namespace cctl {
 // One JSON object, {"format":1,"manifest":…,"templates":{…},"version":…}: equal for equal content,
 // whatever the layout and comments of the manifest file. Only the templates it uses count.
 // "false_vars" (render/variables.h) is added only if it is not empty, and "backups" only with
-// `backup`. "defaults" is the manifest's Defaults; specs of 0.11.0 and older lack it.
+// `backup`. "defaults" is the manifest's Defaults; specs of 0.11.0 and older lack it. "team" is
+// added if a team has deployed it.
 std::string canonicalSpec(const Inventory& inventory, const Manifest& manifest,
                           const Version& version);
 // 64 hex digits: sha256 of the above.

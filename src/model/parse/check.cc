@@ -7,7 +7,9 @@
 
 #include "model/config/chosen_ports.h"
 #include "model/config/dependency_graph.h"
+#include "model/config/key_classes.h"
 #include "model/config/limits.h"
+#include "model/config/pinned_inputs.h"
 #include "model/core/node_set.h"
 #include "model/core/schedule.h"
 #include "model/core/secrets.h"
@@ -19,6 +21,7 @@
 #include "model/parse/read_guests.h"
 #include "model/parse/read_ingress.h"
 #include "model/parse/read_links.h"
+#include "model/parse/read_teams.h"
 #include "model/parse/read_vars_for.h"
 #include "model/parse/read_views.h"
 #include "model/parse/reader.h"
@@ -125,6 +128,11 @@ class ServiceChecker {
   }
 
  private:
+  // The platform's files do not say which services a team has. A plan checks that.
+  bool isTrusted(const ServiceName& name) const {
+    return manifest_.team.empty() && inventory_.teamOf(name) != nullptr;
+  }
+
   void checkGroup() {
     const std::string& group = manifest_.place.group;
     if (group.empty() || group == "all") return;
@@ -175,7 +183,7 @@ class ServiceChecker {
         report(fmt::format("{} is an application", name),
                fmt::format("name its processes: {}",
                            fmt::join(inventory_.processesOf(name), ", ")));
-      else if (other == nullptr && services_read_)
+      else if (other == nullptr && services_read_ && !isTrusted(name))
         report(fmt::format("there is no service \"{}\"", name),
                spellingHint(name.str(), keysOf(inventory_.services), "remove it"));
       else if (other != nullptr &&
@@ -217,7 +225,9 @@ class ServiceChecker {
         problems_.add(item.where(),
                       fmt::format("depends_on: {} is a job and has no endpoints", item.text()),
                       "remove it from depends_on");
-      if (other != nullptr || !item.isScalar() || !services_read_) continue;
+      if (other != nullptr || !item.isScalar() || !services_read_ ||
+          isTrusted(ServiceName(item.text())))
+        continue;
       problems_.add(item.where(),
                     fmt::format("depends_on: there is no service \"{}\"", printable(item.text())),
                     spellingHint(item.text(), keysOf(inventory_.services),
@@ -421,6 +431,7 @@ void checkInventory(const Inventory& inventory, bool services_read, Problems& pr
   checkSharedPorts(inventory, problems, warnings);
   warnOfSecretsInAlertPrograms(inventory, warnings);
   checkCaseOfLabels(inventory, warnings);
+  checkTeams(inventory, problems);
   if (!services_read) return;
   checkUnusedTemplates(inventory, warnings);
   for (const auto& [name, manifest] : inventory.services) {
@@ -433,6 +444,38 @@ void checkInventory(const Inventory& inventory, bool services_read, Problems& pr
   checkSecretsOfHosts(inventory, problems);
   checkGuests(inventory, problems);
   checkRoutes(inventory, problems, warnings);
+}
+
+void checkAddedServices(const Inventory& inventory, const std::set<ServiceName>& added,
+                        Problems& problems) {
+  HostShapes shapes(inventory);
+  Problems warnings;
+  std::set<std::string> files;
+  for (const ServiceName& name : added) {
+    const Manifest& manifest = inventory.services.at(name);
+    ServiceChecker(inventory, manifest, true, shapes, problems, warnings).check();
+    files.insert(manifest.where.file);
+  }
+  Problems of_all;
+  checkBackups(inventory, of_all);
+  checkGuests(inventory, of_all);
+  checkRoutes(inventory, of_all, warnings);
+  for (Problem& one : of_all.sorted())
+    if (files.contains(one.where.file)) problems.add(std::move(one));
+  checkCycles(inventory, problems);
+}
+
+void checkTeamInventory(const Inventory& inventory, Problems& problems, Problems& warnings) {
+  for (const auto& [name, manifest] : inventory.services) {
+    for (const std::string& file : templatesOf(inventory, name))
+      if (!inventory.templates.contains(file))
+        problems.add(manifest.where, fmt::format("there is no template \"{}\"", printable(file)),
+                     "add it to templates/ beside cluster.yaml");
+    for (const ClassifiedKey& key : classifyKeys(manifest.source))
+      if (key.for_teams == KeyClass::kDenied && key.value->text() != "false")
+        warnings.add(key.value->where(), fmt::format("{}: a master refuses it", printable(key.name)),
+                     "remove it, or ask an operator to run this service");
+  }
 }
 
 }  // namespace cctl

@@ -13,4 +13,12 @@ namespace cctl {
 void checkInventory(const Inventory& inventory, bool services_read, Problems& problems,
                     Problems& warnings);
 
+// The same for services that a team has added to a valid inventory. It reports nothing about the
+// others.
+void checkAddedServices(const Inventory& inventory, const std::set<ServiceName>& added,
+                        Problems& problems);
+
+// What can be checked in a team's own inventory, which lacks the hosts and the other services.
+void checkTeamInventory(const Inventory& inventory, Problems& problems, Problems& warnings);
+
 }  // namespace cctl

@@ -83,7 +83,8 @@ Node sourceWithoutSecrets(const Inventory& inventory, const Manifest& manifest) 
   return withSecretsHidden(manifest.source, inventory, manifest);
 }
 
-std::map<std::string, std::string> flattenInventory(const Inventory& inventory) {
+std::map<std::string, std::string> flattenInventory(const Inventory& whole) {
+  const Inventory& inventory = whole.asWritten();
   std::map<std::string, std::string> files{{"cluster.yaml", writeYaml(inventory.source)}};
   for (const auto& [name, manifest] : inventory.services)
     if (inventory.applicationOf(name) == name && !inventory.isGenerated(name))

@@ -21,6 +21,7 @@ Node sourceWithoutSecrets(const Inventory& inventory, const Manifest& manifest);
 // A copy of the inventory in one directory, without `extends` and `overrides`: the content of
 // cluster.yaml, services/* and templates/* by relative path. It has the same spec digests. Local
 // paths in cluster.yaml stay as they were written, and the files that they name are not included.
-std::map<std::string, std::string> flattenInventory(const Inventory& inventory);
+// Nor are the services of teams.
+std::map<std::string, std::string> flattenInventory(const Inventory& whole);
 
 }  // namespace cctl

@@ -15,6 +15,7 @@
 #include "model/parse/merge.h"
 #include "model/parse/read_consul.h"
 #include "model/parse/read_guests.h"
+#include "model/parse/read_teams.h"
 #include "model/parse/reader.h"
 #include "model/parse/schema.h"
 
@@ -73,7 +74,10 @@ class Loader {
       if (!inventory_.serve.names_hosts) inventory_.serve.hosts = inventory_.registry_hosts;
     }
     // A half-read cluster makes every name in the services look unknown.
-    if (cluster_read_) checkInventory(inventory_, services_read_, problems_, warnings_);
+    if (cluster_read_ && isOfTeam())
+      checkTeamInventory(inventory_, problems_, warnings_);
+    else if (cluster_read_)
+      checkInventory(inventory_, services_read_, problems_, warnings_);
     if (files_.isEditable()) checkSecretTagsInVariables(inventory_, problems_);
     std::sort(inventory_.files.begin(), inventory_.files.end());
     LoadedInventory loaded;
@@ -89,6 +93,16 @@ class Loader {
   }
 
  private:
+  bool isOfTeam() const { return inventory_.source.find("team") != nullptr; }
+
+  // A team's inventory knows nothing of its hosts. Its master adds the real defaults.
+  std::optional<Manifest> readOwnManifest(const Node& node) {
+    if (!isOfTeam()) return readManifest(node, problems_);
+    auto manifest = readManifest(withTeamDefaults(node, {.hosts = "all"}), problems_);
+    if (manifest) manifest->source = withoutKeys(node, {"build"});
+    return manifest;
+  }
+
   // Nothing when what is wrong lies in cluster.yaml, whoever found it.
   std::optional<Inventory> usablePart(const std::vector<Problem>& problems) const {
     std::set<std::string> bad_files;
@@ -99,7 +113,7 @@ class Loader {
       bad_files.insert(file);
     }
     const auto is_missing = [&](const ServiceName& name) {
-      return !inventory_.services.contains(name);
+      return !inventory_.services.contains(name) && inventory_.teamOf(name) == nullptr;
     };
     for (const auto& [name, manifest] : inventory_.services)
       if (std::ranges::any_of(manifest.depends_on, is_missing) ||
@@ -340,7 +354,7 @@ class Loader {
 
   // Empty if it was not added.
   ServiceName addService(const Node& node) {
-    auto manifest = readManifest(node, problems_);
+    auto manifest = readOwnManifest(node);
     if (!manifest || !isNameFree(node, manifest->service)) return {};
     const ServiceName name = manifest->service;
     if (manifest->backup && inventory_.backups) manifest->backup->repository = *inventory_.backups;

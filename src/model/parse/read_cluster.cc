@@ -12,6 +12,7 @@
 #include "model/parse/read_control_plane.h"
 #include "model/parse/read_ingress.h"
 #include "model/parse/read_secrets.h"
+#include "model/parse/read_teams.h"
 #include "model/parse/read_views.h"
 #include "model/parse/reader.h"
 #include "model/parse/schema.h"
@@ -140,8 +141,9 @@ class ClusterReader {
       inventory_.consul = readConsul(*consul, inventory_, problems_);
     if (const Node* backups = map_.find("backups"))
       inventory_.backups = readRepository(*backups, problems_);
+    if (const Node* teams = map_.find("teams")) readTeams(*teams, inventory_, problems_);
     // The loader has taken these out. Asking for them lets a misspelling get a suggestion.
-    for (const char* key : {"extends", "overrides"}) (void)map_.find(key);
+    for (const char* key : {"extends", "overrides", "team"}) (void)map_.find(key);
     map_.finish();
   }
 
@@ -501,6 +503,7 @@ bool checkNameTotal(size_t names, const Location& where, std::string_view what,
 
 void readCluster(const Node& node, const std::string& directory, Inventory& inventory,
                  Problems& problems) {
+  if (node.find("team") != nullptr) return readTeamCluster(node, directory, inventory, problems);
   ClusterReader(node, directory, inventory, problems).read();
 }
 

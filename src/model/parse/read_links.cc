@@ -150,7 +150,9 @@ void checkLinkTargets(const Inventory& inventory, const Manifest& manifest, bool
   for (const ServiceLink& link : manifest.links) {
     checkChosenPort(inventory, manifest, link, problems);
     const Manifest* target = inventory.findService(link.target);
-    if (target == nullptr && !services_read) continue;
+    // The platform's files do not say which services a team has. A plan checks that.
+    const bool is_trusted = manifest.team.empty() && inventory.teamOf(link.target) != nullptr;
+    if (target == nullptr && (!services_read || is_trusted)) continue;
     if (target == nullptr) {
       std::vector<std::string> services;
       for (const auto& [name, other] : inventory.services) services.push_back(name.str());

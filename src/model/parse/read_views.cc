@@ -313,7 +313,7 @@ void checkViews(const Inventory& inventory, Problems& problems) {
     for (const ServiceName& service : view.services) {
       if (const Manifest* manifest = inventory.findService(service))
         checkPort(view, *manifest, problems);
-      else
+      else if (inventory.teamOf(service) == nullptr)
         problems.add(view.where,
                      fmt::format("views.service: there is no service \"{}\"", service.str()),
                      spellingHint(service.str(), known, "add its manifest to services/"));

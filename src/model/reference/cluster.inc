@@ -1049,6 +1049,130 @@ R"json({
     }
    }
   },
+  "teams": {
+   "description": "The teams that deploy their own services through a master, with a token and without SSH.",
+   "type": "object",
+   "additionalProperties": {
+    "description": "What one team may do. `token add --team NAME` creates its tokens.",
+    "type": "object",
+    "additionalProperties": false,
+    "required": [
+     "services",
+     "hosts",
+     "memory"
+    ],
+    "properties": {
+     "services": {
+      "description": "The names of its services, applications and processes. A final `*` stands for any text, and a leading `!` excludes.",
+      "anyOf": [
+       {
+        "type": [
+         "string",
+         "number",
+         "boolean"
+        ]
+       },
+       {
+        "type": "array",
+        "items": {
+         "type": [
+          "string",
+          "number",
+          "boolean"
+         ]
+        }
+       }
+      ]
+     },
+     "hosts": {
+      "description": "The group on which its services run.",
+      "type": [
+       "string",
+       "number",
+       "boolean"
+      ]
+     },
+     "memory": {
+      "description": "The most that its instances may have together. Each counts its `limits.memory`, and at least 128M.",
+      "type": [
+       "integer",
+       "string"
+      ],
+      "minimum": 0,
+      "pattern": "^[0-9]+[KMG]?$"
+     },
+     "uses": {
+      "description": "The services of other owners to which it may link, and as `vars.NAME` the variables that its templates see.",
+      "anyOf": [
+       {
+        "type": [
+         "string",
+         "number",
+         "boolean"
+        ]
+       },
+       {
+        "type": "array",
+        "items": {
+         "type": [
+          "string",
+          "number",
+          "boolean"
+         ]
+        }
+       }
+      ]
+     },
+     "domains": {
+      "description": "The host names that its routes may have. Each must match exactly.",
+      "anyOf": [
+       {
+        "type": [
+         "string",
+         "number",
+         "boolean"
+        ]
+       },
+       {
+        "type": "array",
+        "items": {
+         "type": [
+          "string",
+          "number",
+          "boolean"
+         ]
+        }
+       }
+      ]
+     },
+     "public": {
+      "description": "Allows its ports to have `public: true`. Default: `false`.",
+      "type": [
+       "boolean",
+       "string"
+      ],
+      "pattern": "^(true|True|TRUE|false|False|FALSE)$"
+     },
+     "sign_off": {
+      "description": "Must be `false` if the cluster requires `sign_off`, because a team can run any code without a release.",
+      "type": [
+       "boolean",
+       "string"
+      ],
+      "pattern": "^(true|True|TRUE|false|False|FALSE)$"
+     }
+    }
+   }
+  },
+  "team": {
+   "description": "Makes this the inventory of a team, which works only through a master.",
+   "type": [
+    "string",
+    "number",
+    "boolean"
+   ],
+   "pattern": "^[a-z0-9][a-z0-9_-]{0,62}$"
+  },
   "backups": {
    "description": "Where the services that have `backup` store their snapshots. A change reaches a service with its next `apply` or `deploy`.",
    "type": "object",

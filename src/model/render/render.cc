@@ -36,7 +36,9 @@ using VarNodes = std::map<std::string, const Node*>;
 VarNodes sharedVars(const RenderInput& input) {
   VarNodes vars;
   for (const Vars* layer : layersOfVars(*input.inventory, *input.manifest, input.host))
-    for (const auto& [name, node] : *layer) vars[name] = &node;
+    for (const auto& [name, node] : *layer)
+      if (layer == &input.manifest->vars || input.inventory->showsVariable(*input.manifest, name))
+        vars[name] = &node;
   return vars;
 }
 
@@ -402,6 +404,10 @@ TemplateContext buildSharedScope(const RenderInput& input) {
     scope["vars"] = restoreVariables(facts.at("vars"), readFalseVars(facts));
   SecretValues secrets = secretsInFacts(input.facts);
   secrets.merge(secretsOnHost(input.secrets, input.host.str()));
+  if (!input.manifest->team.empty())  // the others are those of `backups`
+    std::erase_if(secrets, [&](const auto& one) {
+      return !input.manifest->secret_sources.contains(one.first);
+    });
   scope["secret"] = secretScope(secrets);
   scope["peers"] = memberItems(instance.service,
                                {peersOf(input, facts), fixedPortsOf(*input.manifest)}, instance);
@@ -470,10 +476,12 @@ std::vector<std::string> secretVariableValues(const Inventory& inventory, const 
                                               const HostName& host) {
   std::vector<std::string> values;
   std::vector<const Vars*> layers = layersOfVars(inventory, manifest, host);
+  const size_t first_own = layers.size() - 1;
   for (const SelectedVars& entry : manifest.vars_for) layers.push_back(&entry.vars);
-  for (const Vars* layer : layers)
-    for (const auto& [name, node] : *layer)
-      if (inventory.secrets.count(name) != 0 || manifest.secrets.count(name) != 0)
+  for (size_t i = 0; i < layers.size(); ++i)
+    for (const auto& [name, node] : *layers[i])
+      if ((inventory.secrets.contains(name) || manifest.secrets.contains(name)) &&
+          (i >= first_own || inventory.showsVariable(manifest, name)))
         addSecretValues(node, values);
   std::sort(values.begin(), values.end());
   values.erase(std::unique(values.begin(), values.end()), values.end());

@@ -66,6 +66,8 @@ RenderInput sampleInput(const Inventory& inventory, const Manifest& manifest, in
   for (const ServiceName& name : membersUsedBy(manifest, inventory.templates))
     if (const Manifest* other = inventory.findService(name))
       input.members[name] = {samplePeers(inventory, *other), fixedPortsOf(*other)};
+    else if (inventory.teamOf(name) != nullptr)
+      input.members[name] = {};
   input.ports = samplePorts(manifest, inventory.ports);
   for (const ServiceLink& link : manifest.links) {
     const size_t offset = input.link_ports.size() % inventory.ports.size();

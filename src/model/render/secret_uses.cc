@@ -63,6 +63,13 @@ SecretSources neededSecrets(const Inventory& inventory, const Manifest& manifest
 
 SecretSources definedSecrets(const Inventory& inventory, const Manifest& manifest) {
   SecretSources defined = manifest.secret_sources;
+  if (!manifest.team.empty()) {
+    if (manifest.backup)
+      for (const std::string& name :
+           membersNamedIn(repositoryTexts(manifest.backup->repository), "secret"))
+        defined[name] = {.name = kSentSecretSource};
+    return defined;
+  }
   defined.insert(inventory.secret_sources.begin(), inventory.secret_sources.end());
   std::vector<SecretSource> collections;
   for (const auto* from : {&manifest.secrets_from, &inventory.secrets_from})

@@ -16,7 +16,7 @@ SecretSources neededSecrets(const Inventory& inventory, const Manifest& manifest
                             DeployHooks deploy_hooks = DeployHooks::kInclude);
 
 // Every secret that the service or the webhook may use. With `secrets_from`, that is any that it
-// names.
+// names. A team's service has none of the cluster's, except those of its backups.
 SecretSources definedSecrets(const Inventory& inventory, const Manifest& manifest);
 SecretSources definedSecrets(const Inventory& inventory, const WebhookTarget& target);
 
