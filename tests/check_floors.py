@@ -7,8 +7,8 @@ import re
 
 FLOORS = {
     "ops": """fleet state core advice serving plan checkout secrets etcd effects artifacts rendering ports
-              serving_checks data placement backup runs acme ingress masters engine guests doctor queries change
-              commands""".split(),
+              serving_checks data placement backup runs acme ingress masters teams engine guests doctor queries
+              change commands""".split(),
     "shim": """os persist decide handover logs records monitor data image storage releases launch forward chain nat
                container host discovery install prepare runs supervise links ingress backup platform control daemon
                main embedded""".split(),

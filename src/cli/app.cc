@@ -101,6 +101,11 @@ std::vector<Registered> registerAll(CLI::App& parent, const std::vector<Command>
       registered.run = withOvercommit(*app, std::move(registered.run));
     if (row != nullptr && row->stops_instances)
       registered.run = withAllowDegraded(*app, std::move(registered.run));
+    if (row != nullptr && row->seesTeams() && registered.run)
+      registered.run = [run = std::move(registered.run)](Context& context) {
+        context.includeTeams();
+        return run(context);
+      };
     if (command.only_looks)
       registered.run = [run = std::move(registered.run)](Context& context) {
         context.doWithoutBadManifests();

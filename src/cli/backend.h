@@ -38,6 +38,8 @@ class Backend {
   virtual ops::SafetyRules rules() const { return {}; }
   // A master runs no secret sources, and deploys releases that only a host has.
   virtual bool isMaster() const { return false; }
+  // Gives a new operation what the backend knows of its caller.
+  virtual void prepare(ops::Operation& /*operation*/) {}
   // See Operation::on_locked.
   [[nodiscard]] virtual Result<void> onLocked(ops::Operation& /*operation*/) { return {}; }
   // For a dry run in a master: the release that the client would upload, if any.

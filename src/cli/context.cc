@@ -23,6 +23,7 @@
 #include "ops/queries/outages.h"
 #include "ops/rendering/stand_ins.h"
 #include "ops/state/cluster_release.h"
+#include "ops/teams/team_services.h"
 #include "serve/api/authenticator.h"
 #include "serve/api/command_runner.h"
 #include "transport/ssh_config.h"
@@ -109,7 +110,8 @@ Result<const Inventory*> Context::inventory() {
   const std::string home = ssh::homeDirectory();
   read->releases = ssh::expandTilde(read->releases, home);
   read->sign_off.allowed_signers = ssh::expandTilde(read->sign_off.allowed_signers, home);
-  inventory_ = std::move(read);
+  const bool needs_teams = includes_teams_ && !remote_ && !read->teams.empty();
+  inventory_ = needs_teams ? withTeamServices(std::move(read)) : std::move(read);
   return inventory_.get();
 }
 
@@ -132,14 +134,34 @@ void Context::tellLeftOut(const std::vector<Problem>& problems) {
                       all));
 }
 
-// A pool of hosts keeps the inventory that it began with, so this needs sessions of its own.
+std::unique_ptr<Context> Context::sideContext(std::shared_ptr<const Inventory> inventory) {
+  auto side = std::make_unique<Context>(globals_, typed_, shim_, cancel_, StepHook(), backend_);
+  side->inventory_ = std::move(inventory);
+  side->heeds_limit_ = true;
+  if (session_owner_ == nullptr) session_owner_ = this;
+  side->session_owner_ = session_owner_;
+  return side;
+}
+
+// A pool of hosts keeps the inventory that it began with, so these two need pools of their own.
 Inventory Context::withStandIns(Inventory usable) {
-  Context reader(globals_, typed_, shim_, cancel_, {}, backend_);
-  reader.inventory_ = std::make_shared<Inventory>(usable);
-  reader.only_looks_ = reader.heeds_limit_ = true;
+  const auto reader = sideContext(std::make_shared<const Inventory>(usable));
+  reader->onlyLook();
   usable.is_partial = true;
-  const Result<ops::Operation*> operation = reader.operation();
+  const Result<ops::Operation*> operation = reader->operation();
   return operation ? ops::withDeployedStandIns(**operation) : usable;
+}
+
+// Without a quorum the command goes on, and treats those services as if they had no manifest.
+std::shared_ptr<const Inventory> Context::withTeamServices(
+    std::shared_ptr<const Inventory> written) {
+  const auto reader = sideContext(written);
+  reader->onlyLook();
+  const auto whole = reader->operation().and_then(
+      [](ops::Operation* operation) { return ops::readTeamServices(*operation); });
+  if (!whole && !cancel_.cancelled())
+    progress_.warning("", "the services of teams are unknown: " + whole.error().message);
+  return whole && *whole ? *whole : std::move(written);
 }
 
 Result<std::vector<HostName>> Context::limitedHosts() {
@@ -221,6 +243,11 @@ Result<ops::Fleet*> Context::fleet(bool force_bootstrap) {
     return fail(Code::kUsage, "this command needs its own SSH sessions; run it from a shell");
   CCTL_CHECK(checkLimitIsUsed());
   CCTL_TRY(const Inventory* inventory, this->inventory());
+  if (!inventory->team.empty())
+    return fail(Code::kUsage,
+                "{} is a team's inventory, which works only through a master; set "
+                "CLUSTERCTL_SERVER and CLUSTERCTL_TOKEN",
+                globals_.inventory);
   ops::FleetOptions options;
   options.forks = static_cast<size_t>(globals_.forks);
   options.shim = shim_;
@@ -305,6 +332,7 @@ Result<ops::Operation*> Context::operation() {
   if (inMaster()) operation_->on_locked = [this] { return backend_->onLocked(*operation_); };
   if (inMaster() && backend_->call() != nullptr)
     operation_->interrupted_by = backend_->call()->interrupted_by;
+  if (backend_ != nullptr) backend_->prepare(*operation_);
   if (backend_ == nullptr)
     operation_->secrets.on_prompt = [this](bool begins) { progress_.pause(begins); };
   return operation_.get();

@@ -76,6 +76,11 @@ class Context {
   // For a command that uses only what is deployed, before inventory(): if manifests have errors, it
   // warns, and uses the deployed ones in their place.
   void useDeployedManifests() { uses_deployed_ = true; }
+  // inventory() also has the deployed services of teams, if cluster.yaml has any. Before it.
+  void includeTeams() { includes_teams_ = true; }
+  // A context with `inventory` and these SSH sessions, but with a pool of hosts of its own. Call
+  // it before fleet().
+  std::unique_ptr<Context> sideContext(std::shared_ptr<const Inventory> inventory);
   void allowDegraded(bool allows);
   void allowOvercommit(bool allows);
   // If none was named and the default one is missing, inventory() has only the default release
@@ -150,6 +155,7 @@ class Context {
   [[nodiscard]] Result<std::shared_ptr<ops::KeptSessions>> keptSessions();
   void tellLeftOut(const std::vector<Problem>& problems);
   Inventory withStandIns(Inventory usable);
+  std::shared_ptr<const Inventory> withTeamServices(std::shared_ptr<const Inventory> written);
 
   const Globals globals_;
   bool allows_degraded_ = false;
@@ -166,6 +172,7 @@ class Context {
   bool only_looks_ = false;
   bool may_leave_out_ = false;
   bool uses_deployed_ = false;
+  bool includes_teams_ = false;
   bool lacks_inventory_ = false;
   bool founds_anew_ = false;
   bool upgrades_cluster_ = false;

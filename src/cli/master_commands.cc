@@ -6,7 +6,12 @@
 #include "cli/app.h"
 #include "cli/exit_codes.h"
 #include "cli/format/instance_status.h"
+#include "model/commands/command_row.h"
+#include "ops/artifacts/specs.h"
 #include "ops/masters/bundle_loading.h"
+#include "ops/teams/team_admission.h"
+#include "ops/teams/team_request.h"
+#include "serve/api/authenticator.h"
 
 namespace cctl::cli {
 namespace {
@@ -16,11 +21,35 @@ class MasterBackend final : public Backend {
   MasterBackend(serve::ClusterAccess& cluster, const serve::CommandCall& call, std::string token)
       : cluster_(cluster), call_(call), token_(std::move(token)) {}
 
-  std::shared_ptr<const Inventory> inventory() override { return cluster_.model().inventory(); }
+  // Call it first. The master's own stand-ins may lack a deploy that has just ended.
+  Result<void> loadTeams(ops::EventSink& events, const CancelToken& cancel) {
+    const bool is_needed = !team().empty() || !cluster_.model().inventory()->teams.empty();
+    if (!is_needed || (!actsForTeam() && !cluster_.model().master().has_quorum)) return {};
+    const std::unique_ptr<ops::HostPool> hosts = cluster_.borrowHosts(events, &cancel);
+    ops::FencedRegisters fenced(registers());
+    ops::Operation operation(*hosts, fenced, events, &cancel, identity(), call_.text());
+    prepare(operation);
+    const Result<void> entered = enterTeams(operation);
+    if (!entered) return actsForTeam() ? entered : Result<void>();
+    if (!call_.team_files) return {};
+    CCTL_TRY(ops::SentSecrets sent, ops::secretsOfTeam(operation, *call_.team_files));
+    sent_ = std::make_shared<const ops::SentSecrets>(std::move(sent));
+    return {};
+  }
+
+  std::shared_ptr<const Inventory> inventory() override {
+    return with_teams_ ? with_teams_ : cluster_.model().inventory();
+  }
   Result<std::shared_ptr<ops::HostPool>> hosts(const Inventory& /*inventory*/,
                                                ops::EventSink& events, const CancelToken* cancel,
                                                bool /*looks_only*/) override {
-    return std::shared_ptr<ops::HostPool>(cluster_.borrowHosts(events, cancel));
+    std::shared_ptr<ops::HostPool> pool = cluster_.borrowHosts(events, cancel);
+    if (with_teams_) pool->useInventory(with_teams_);
+    return pool;
+  }
+  void prepare(ops::Operation& operation) override {
+    operation.team = team();
+    operation.secrets.sent = sent_;
   }
   registry::Registers& registers() override { return cluster_.registers(); }
   ops::Identity identity() override { return serve::identityOfToken(token_, call_.ci_job); }
@@ -34,11 +63,51 @@ class MasterBackend final : public Backend {
   Result<void> onLocked(ops::Operation& operation) override {
     if (std::exchange(has_begun_, true)) return {};
     operation.fleet.renewInventory();
-    if (call_.words.front() == "deploy") CCTL_CHECK(ops::adoptCurrentInventory(operation));
+    if (call_.words.front() == "deploy" || call_.team_files)
+      CCTL_CHECK(ops::adoptCurrentInventory(operation));
+    CCTL_CHECK(enterTeams(operation));
     return call_.authorize ? call_.authorize(operation.inventory()) : Result<void>();
   }
 
  private:
+  std::string team() const { return call_.reader ? call_.reader->limits.team : ""; }
+  bool actsForTeam() const {
+    const CommandRow* row = findCommandRow(call_.words);
+    return !team().empty() && (row == nullptr || row->role != LeastRole::kRead);
+  }
+
+  // A rollout and `run` admit their own specs. These commands start the deployed ones.
+  Result<void> admitDeployedSpecs(ops::Operation& operation,
+                                  const std::set<ServiceName>& names) const {
+    const std::string& verb = call_.words.front();
+    if (verb != "start" && verb != "restart" && verb != "data") return {};
+    const bool has_arguments = std::ranges::any_of(
+        call_.options, [](const std::string& one) { return one.starts_with("--arguments="); });
+    const Inventory& whole = operation.inventory();
+    for (const ServiceName& name : names)
+      for (const ServiceName& process : whole.processesOf(name)) {
+        CCTL_TRY(const Manifest* known, whole.service(process.str()));
+        const auto deployed = whole.stand_ins.find(process);
+        if (deployed == whole.stand_ins.end()) continue;
+        CCTL_CHECK(ops::admitTeamSpec(
+            operation, ops::withSpec(whole, {*known, deployed->second->templates, {}}), *known,
+            has_arguments ? ops::TeamSpecUse::kOwnOnly : ops::TeamSpecUse::kAsDeployed));
+      }
+    return {};
+  }
+
+  Result<void> enterTeams(ops::Operation& operation) {
+    CCTL_TRY(auto whole, ops::useTeamInventory(operation, call_.team_files.get()));
+    if (whole) with_teams_ = std::move(whole);
+    if (!actsForTeam()) return {};
+    std::set<ServiceName> names;
+    for (const std::string& name : call_.services) names.emplace(name);
+    CCTL_CHECK(ops::checkTeamOwns(operation, names));
+    return admitDeployedSpecs(operation, names);
+  }
+
+  std::shared_ptr<const Inventory> with_teams_;  // null: the master's will do
+  std::shared_ptr<const ops::SentSecrets> sent_;
   bool has_begun_ = false;
   serve::ClusterAccess& cluster_;
   const serve::CommandCall& call_;
@@ -124,6 +193,7 @@ Result<int> MasterCommands::run(const serve::CommandCall& call, const std::strin
     const std::vector<Command> table = commandTable();
     CCTL_TRY(const ParsedLine parsed, parseCommandLine(table, argumentsOf(call)));
     MasterBackend backend(cluster_, call, token);
+    CCTL_CHECK(backend.loadTeams(events, cancel));
     CancelToken own(&cancel);
     Context context(globalsOf(call), call.text(), shim_, own, {}, &backend);
     context.progress().forwardTo(events);

@@ -171,7 +171,7 @@ Result<std::vector<std::string>> argumentsOfRun(Context& context, const Lifecycl
   if (!list.is_array() || !std::ranges::all_of(list, is_word))
     return fail(Code::kUsage, "--arguments: expected a JSON list of strings");
   const serve::Principal* token = context.inMaster() ? context.backend()->reader() : nullptr;
-  if (token != nullptr && !token->limits.settings)
+  if (token != nullptr && !token->limits.settings && !token->deploysForTeam())
     return fail(Code::kRefused,
                 "nothing was changed: the token {} may not edit `run`, so it may not pass "
                 "arguments; use SSH, or a deploy token from 'clusterctl token add --settings'",

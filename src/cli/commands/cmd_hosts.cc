@@ -1,6 +1,7 @@
 // ping, bootstrap, unbootstrap, exec
 #include <CLI/CLI.hpp>
 #include <algorithm>
+#include <future>
 #include <nlohmann/json.hpp>
 #include <set>
 
@@ -613,18 +614,23 @@ Result<int> runExec(Context& context, const std::string& hosts_text,
   }
   // One word is a command line for the shell there, as with ssh; several are passed on as they are.
   const std::string command = words.size() == 1 ? words[0] : ssh::shellJoin(words);
+  const auto auditor = context.sideContext({std::shared_ptr<void>(), inventory});
   CCTL_TRY(ops::Fleet * fleet, context.fleet());
   if (context.globals().dry_run) {
     context.printDryRun(fmt::format("run on {}: {}", foldHosts(hosts), command));
     return kExitOk;
   }
+  // The entry comes first, so that a killed command has one too. But the command waits only briefly
+  // for a registry that it may be meant to repair.
+  CCTL_TRY(ops::Operation * audit, auditor->operation());
+  const std::future<void> recorded = std::async(std::launch::async, [&] {
+    ops::recordInAuditIfInUse(*audit, "exec", "started on " + foldHosts(hosts));
+  });
+  recorded.wait_for(std::chrono::seconds(3));
   fleet->begin(hosts, ops::Need::kSession);
   const ExecResults results = execOnAll(
       context, *fleet, hosts, words.size() == 1 ? command : ssh::portableCommand(words), deadline);
   context.printEither(execJson(results, hosts), foldedText(results, hosts, context.painter()));
-  // Afterwards, because the command must not wait for a registry that it may be meant to repair.
-  if (const auto operation = context.operation())
-    ops::recordInAuditIfInUse(**operation, "exec", "ran on " + foldHosts(hosts));
   return execExitCode(results);
 }
 

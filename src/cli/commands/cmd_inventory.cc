@@ -111,7 +111,8 @@ std::vector<Problem> secretArgumentWarnings(const Inventory& inventory) {
 Result<int> runValidate(Context& context) {
   const std::string& dir = context.globals().inventory;
   LoadedInventory loaded = loadInventory(DiskFiles(), dir);
-  if (loaded.ok()) loaded.problems = renderProblems(*loaded.inventory);
+  if (loaded.ok() && loaded.inventory->team.empty())  // a team has no host to render for
+    loaded.problems = renderProblems(*loaded.inventory);
   if (loaded.ok()) loaded.warnings.append_range(secretArgumentWarnings(*loaded.inventory));
   const auto& readable = loaded.ok() ? loaded.inventory : loaded.usable;
   if (readable)
@@ -135,7 +136,7 @@ Result<int> runValidate(Context& context) {
   if (!loaded.problems.empty()) return fail(toError(loaded.problems));
   const Inventory& inventory = *loaded.inventory;
   context.print(jobs.text + fmt::format("{}: cluster {}: {}, {}, {}: valid\n", dir,
-                                        inventory.cluster, counted(inventory.hosts.size(), "host"),
+                                        inventory.cluster, inventory.team.empty() ? counted(inventory.hosts.size(), "host") : "team " + inventory.team,
                                         counted(inventory.services.size(), "service"),
                                         counted(inventory.templates.size(), "template")));
   return 0;

@@ -102,19 +102,36 @@ Result<void> checkStreams(ops::Operation& operation, const ops::RunCommandOutcom
   return {};
 }
 
+// A master keeps the output until the command has ended, so it keeps only the end.
+void appendInMaster(std::string& kept, std::string_view bytes, ops::Operation& operation) {
+  constexpr size_t kMostKept = 1U << 20U;
+  kept += bytes;
+  if (kept.size() <= kMostKept) return;
+  kept.erase(0, kept.size() - (kMostKept / 2));
+  operation.warnOnce("", "the output is longer than 1 MiB, so only its end is shown");
+}
+
+// The standard streams of a master are not its client's.
 Result<int> runOneOffCommand(Context& context, const OneOffOptions& options) {
   CCTL_TRY(ops::RunCommandRequest request, oneOffRequest(context, options));
-  CCTL_TRY(std::unique_ptr<ops::RunInput> input, openInput(context, options));
+  const bool in_master = context.inMaster();
+  std::unique_ptr<ops::RunInput> input;
+  if (!in_master) {
+    CCTL_TRY(input, openInput(context, options));
+  }
   request.input = input.get();
   const bool is_raw = options.tty || options.forwards_stdin;
   request.masks_secrets = !is_raw || context.json();
   struct stat source{};
-  request.watches_input =
-      input == nullptr && ::fstat(STDIN_FILENO, &source) == 0 && !S_ISCHR(source.st_mode);
+  request.watches_input = !in_master && input == nullptr && ::fstat(STDIN_FILENO, &source) == 0 &&
+                          !S_ISCHR(source.st_mode);
   const bool is_saved = !isOutputLog();
   std::string out, err;
+  CCTL_TRY(ops::Operation * operation, context.operation());
   request.on_output = [&](char stream, std::string_view bytes) {
-    if (context.json()) {
+    if (in_master) {
+      appendInMaster(stream == protocol::kRunStderr ? err : out, bytes, *operation);
+    } else if (context.json()) {
       (stream == protocol::kRunStderr ? err : out) += bytes;
     } else if (stream == protocol::kRunStderr) {
       context.progress().finish();
@@ -128,8 +145,12 @@ Result<int> runOneOffCommand(Context& context, const OneOffOptions& options) {
       if (isResultLost()) context.cancel().cancel();
     }
   };
-  CCTL_TRY(ops::Operation * operation, context.operation());
   const Result<ops::RunCommandOutcome> ran = ops::runCommand(*operation, request);
+  if (in_master && !context.json()) {
+    if (err.ends_with('\n')) err.pop_back();
+    if (!err.empty()) context.progress().warning("", err);
+    context.print(out);
+  }
   // The file may be the input of the script that runs this command.
   if (input != nullptr && !is_raw) ::lseek(STDIN_FILENO, 0, SEEK_SET);
   CCTL_TRY(const ops::RunCommandOutcome outcome, ran);
@@ -139,7 +160,7 @@ Result<int> runOneOffCommand(Context& context, const OneOffOptions& options) {
                                     fmt::join(request.command, " ")));
     return kExitOk;
   }
-  CCTL_CHECK(checkStreams(*operation, outcome, context.json()));
+  if (!in_master) CCTL_CHECK(checkStreams(*operation, outcome, context.json()));
   const protocol::RunResult& result = *outcome.result;
   const int exit_code = result.succeeded() ? kExitOk : kExitFailed;
   if (!context.json()) {

@@ -4,6 +4,7 @@
 #include <nlohmann/json.hpp>
 
 #include "base/digest.h"
+#include "base/text.h"
 #include "base/typed_time.h"
 #include "cli/command.h"
 #include "cli/exit_codes.h"
@@ -12,6 +13,7 @@
 #include "ops/core/cluster_time.h"
 #include "ops/masters/bundle_push.h"
 #include "ops/state/api_tokens.h"
+#include "serve/api/operation_records.h"
 
 namespace cctl::cli {
 namespace {
@@ -20,6 +22,7 @@ struct TokenOptions {
   std::string name;
   std::string role = "read";
   std::vector<std::string> services;
+  std::string team;
   std::string expires;
   bool allow_privileged = false;
   bool settings = false;
@@ -35,6 +38,7 @@ Result<void> checkTokenService(const Inventory& inventory, const std::string& na
                 "--service {}: expected a name, a pattern such as 'search-*', or either after '!'",
                 name);
   }
+  if (inventory.teamOf(ServiceName(name)) != nullptr) return {};
   CCTL_CHECK(inventory.processes(name));
   const ServiceName application = inventory.applicationOf(ServiceName(name));
   if (application.str() == name) return {};
@@ -42,20 +46,33 @@ Result<void> checkTokenService(const Inventory& inventory, const std::string& na
               name, application);
 }
 
+Result<void> checkTokenTeam(const Inventory& inventory, const TokenOptions& options) {
+  if (!inventory.teams.contains(options.team))
+    return fail(Code::kUsage, "--team {}: cluster.yaml has no such entry in `teams`", options.team);
+  if (options.role == "operate" || options.settings || options.allow_privileged)
+    return fail(Code::kUsage,
+                "--team takes the role read, oncall or deploy, and neither --settings nor "
+                "--allow-privileged");
+  return {};
+}
+
 Result<ops::TokenLimits> tokenLimits(const Inventory& inventory, const TokenOptions& options) {
+  if (!options.team.empty()) CCTL_CHECK(checkTokenTeam(inventory, options));
   if (options.role != "deploy" && (options.settings || options.allow_privileged))
     return fail(Code::kUsage, "{} needs --role deploy",
                 options.settings ? "--settings" : "--allow-privileged");
-  if (options.role == "deploy" && options.services.empty())
-    return fail(Code::kUsage,
-                "--role deploy needs --service, with a service that the token may deploy");
+  if (options.role == "deploy" && options.services.empty() && options.team.empty())
+    return fail(
+        Code::kUsage,
+        "--role deploy needs --service, with a service that the token may deploy, or --team");
   for (const std::string& name : options.services) CCTL_CHECK(checkTokenService(inventory, name));
   if (!options.services.empty() &&
       std::ranges::all_of(options.services, [](const auto& one) { return one.starts_with('!'); }))
     return fail(Code::kUsage, "--service only excludes; add --service '*' for the other services");
   return ops::TokenLimits{.services = {options.services.begin(), options.services.end()},
                           .allow_privileged = options.allow_privileged,
-                          .settings = options.settings};
+                          .settings = options.settings,
+                          .team = options.team};
 }
 
 // 0: it never expires.
@@ -67,6 +84,9 @@ Result<Millis> tokenLifetime(const std::string& expires) {
 }
 
 std::string tokenServicesText(const ops::TokenLimits& limits) {
+  if (!limits.team.empty())
+    return fmt::format("{}{}team {}", fmt::join(limits.services, ","),
+                       limits.services.empty() ? "" : " of ", limits.team);
   if (limits.services.empty()) return "all";
   return fmt::format("{}{}{}", fmt::join(limits.services, ","),
                      limits.settings ? " (settings)" : "",
@@ -88,6 +108,7 @@ Json tokenJson(const ops::ApiToken& token) {
   return {{"name", token.name},
           {"role", ops::tokenRoleName(token.role)},
           {"services", token.limits.services},
+          {"team", token.limits.team.empty() ? Json() : Json(token.limits.team)},
           {"allow_privileged", token.limits.allow_privileged},
           {"settings", token.limits.settings},
           {"expires", token.limits.expires ? Json(formatTime(*token.limits.expires)) : Json()},
@@ -113,7 +134,7 @@ Result<int> runTokenAdd(Context& context, const TokenOptions& options) {
                             limits};
   if (limits.settings) {
     for (const std::string& name : limits.services) {
-      if (ops::isServicePattern(name)) continue;
+      if (ops::isServicePattern(name) || !inventory->hasService(ServiceName(name))) continue;
       if (const auto takes = ops::checkTakesSettings(*inventory, ServiceName(name)); !takes)
         context.progress().warning(name, takes.error().message);
     }
@@ -156,7 +177,13 @@ Result<int> runTokenList(Context& context) {
   return kExitOk;
 }
 
-Result<int> runTokenRevoke(Context& context, const std::string& name) {
+struct RevokeOptions {
+  std::string name;
+  bool cancels = false;
+};
+
+Result<int> runTokenRevoke(Context& context, const RevokeOptions& options) {
+  const std::string& name = options.name;
   CCTL_CHECK(ops::checkApiTokenName(name));
   CCTL_TRY(ops::Operation * operation, tokenOperation(context, ops::Need::kShim));
   CCTL_CHECK(ops::revokeApiToken(operation->registers, name, context.globals().dry_run));
@@ -165,6 +192,10 @@ Result<int> runTokenRevoke(Context& context, const std::string& name) {
     return kExitOk;
   }
   ops::tryToRecordInAudit(*operation, ops::AuditChain::kAccess, "token revoke", name);
+  if (options.cancels) {
+    CCTL_TRY(const size_t count, serve::cancelOperationsOf(operation->registers, name));
+    context.progress().phase(fmt::format("interrupting {} of {}", counted(count, "command"), name));
+  }
   context.printEither({{"format", 1}, {"revoked", name}}, fmt::format("{}: revoked\n", name));
   return kExitOk;
 }
@@ -175,6 +206,7 @@ Run defineTokenAdd(CLI::App& app) {
   app.add_option("--role", options->role)
       ->check(CLI::IsMember({"read", "oncall", "operate", "deploy"}));
   app.add_option("--service", options->services)->allow_extra_args(false);
+  app.add_option("--team", options->team);
   app.add_option("--expires", options->expires);
   app.add_flag("--allow-privileged", options->allow_privileged);
   app.add_flag("--settings", options->settings);
@@ -184,9 +216,10 @@ Run defineTokenAdd(CLI::App& app) {
 Run defineTokenList(CLI::App& /*app*/) { return runTokenList; }
 
 Run defineTokenRevoke(CLI::App& app) {
-  auto name = std::make_shared<std::string>();
-  app.add_option("NAME", *name)->required();
-  return [name](Context& context) { return runTokenRevoke(context, *name); };
+  auto options = std::make_shared<RevokeOptions>();
+  app.add_option("NAME", options->name)->required();
+  app.add_flag("--cancel", options->cancels);
+  return [options](Context& context) { return runTokenRevoke(context, *options); };
 }
 
 }  // namespace

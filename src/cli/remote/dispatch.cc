@@ -6,6 +6,7 @@
 #include "cli/format/report.h"
 #include "cli/remote/remote_deploy.h"
 #include "cli/remote/remote_run.h"
+#include "cli/remote/team_client.h"
 #include "cli/remote/token_session.h"
 #include "model/commands/command_row.h"
 
@@ -54,6 +55,9 @@ std::string questionOf(const ParsedLine& line) {
   if (line.words[0] == "stop" && !selection.empty())
     return fmt::format("Stop {}{}? It stays so until started.",
                        line.operands.empty() ? "everything " : "", fmt::join(selection, " "));
+  if (line.words[0] == "retire")
+    return fmt::format("Retire {}, and stop it for good?", selection[0]);
+  if (line.words[0] == "apply") return "Apply the manifests, as 'clusterctl plan' shows them?";
   if (line.words[0] == "rebalance") return "Move instances to even out the hosts?";
   if (line.words[0] != "drain" || line.operands.front().contains('/')) return "";
   return fmt::format(
@@ -68,9 +72,15 @@ Result<int> runThroughMaster(Context& context, const ParsedLine& line, Remote& r
   CCTL_TRY(const serve::CommandReach reach, serve::checkRemoteCommand(remote.call));
   if (std::ranges::count(line.options, "--follow") > 0)
     return followLogsThroughMaster(context, remote);
-  if (!reach.row->changes) return readThroughMaster(context, remote);
-  if (line.globals.diff && line.words[0] != "restart")
+  const bool is_plan = line.words[0] == "plan";
+  if (line.globals.diff && (is_plan || (reach.row->changes && line.words[0] != "restart")))
     return fail(Code::kUsage, "--diff needs SSH, because a master shows no config files");
+  if (line.words[0] == "run" && !line.globals.timeout.empty())
+    return fail(Code::kUsage, "'run --timeout' needs SSH; a master ends the command after 1h");
+  if (is_plan || line.words[0] == "apply")
+    CCTL_CHECK(addTeamFiles(context, remote,
+                            ServiceName(line.operands.empty() ? "" : line.operands.front())));
+  if (!reach.row->changes) return readThroughMaster(context, remote);
   CCTL_CHECK(context.lockWait());
   if (const std::string question = questionOf(line); !question.empty() && !remote.call.dry_run)
     CCTL_CHECK(context.confirm(question));
@@ -104,7 +114,11 @@ Result<int> runWithServer(Context& context, const ParsedLine& line) {
   const CommandNeeds needs = row != nullptr ? row->needs : CommandNeeds::kHosts;
   if (needs == CommandNeeds::kOnlyStore) context.doWithoutInventory();
   if (needs != CommandNeeds::kHosts) return line.run(context);
-  if (!worksWithToken(line.words))
+  bool works = worksWithToken(line.words);
+  if (row != nullptr && row->role == LeastRole::kTeam) {
+    CCTL_TRY(works, hasTeamToken(context));
+  }
+  if (!works)
     return fail(Code::kUsage,
                 "'{}' needs SSH and an inventory; unset CLUSTERCTL_SERVER to run it. A master runs "
                 "{}",

@@ -9,6 +9,7 @@
 #include "cli/format/report.h"
 #include "cli/remote/job_checkout.h"
 #include "cli/remote/remote_run.h"
+#include "cli/remote/team_client.h"
 #include "cli/remote/token_session.h"
 #include "cli/remote/upload_source.h"
 #include "ops/artifacts/release_source.h"
@@ -41,12 +42,13 @@ Result<Json> putUpload(Context& context, MasterClient& masters, const UploadSour
   CCTL_TRY(const ReleaseInfo info, release::withoutKnownFiles(header.release, header.known_files));
   CCTL_TRY(const uint64_t size, release::uploadSize(info));
   CCTL_TRY(const std::string directory, header.files_follow ? source.provide(info.files) : "");
+  CCTL_TRY(const std::string of_team, teamFilesForUpload(context));
   const auto make = [&](bool /*again*/) {
     http::ClientRequest request{
         "PUT",
         fmt::format("services/{}/releases/{}", info.service, percentEncoded(info.version.str())),
         {},
-        release::encodeUploadHeader(header)};
+        of_team + release::encodeUploadHeader(header)};
     if (!header.files_follow) return request;
     context.progress().phase(fmt::format("uploading {} {}: {}, {}", info.service, info.version,
                                          counted(info.files.size(), "file"), humanSize(size)));
@@ -135,6 +137,14 @@ std::optional<ops::GitCommit> runningCommitInCluster(Context& context, MasterCli
 
 Result<void> addJobSettings(Context& context, Remote& remote, const ServiceName& name) {
   const Inventory* inventory = context.inventory().value_or(nullptr);
+  if (inventory != nullptr && !inventory->team.empty()) {
+    CCTL_TRY(const bool is_of_team, hasTeamToken(context));
+    if (is_of_team) return addTeamFiles(context, remote, name);
+    return fail(Code::kUsage,
+                "{} is a team's inventory, but the token is not a team's; an operator creates one "
+                "with 'clusterctl token add NAME --team {} --role deploy'",
+                context.globals().inventory, inventory->team);
+  }
   if (inventory == nullptr || !inventory->hasService(name)) return {};
   const Result<TokenSession> session = tokenSession(context);
   if (!session && session.error().code == Code::kUnreachable) return fail(session.error());

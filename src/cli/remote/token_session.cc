@@ -35,7 +35,8 @@ Result<TokenSession> askTokenSession(Context& context) {
     return TokenSession{.cluster = answer->at("cluster").get<std::string>(),
                         .services = answer->value("services", std::set<std::string>()),
                         .settings = answer->value("settings", false),
-                        .name = answer->value("name", "")};
+                        .name = answer->value("name", ""),
+                        .team = answer->value("team", "")};
   } catch (const Json::exception& error) {
     return fail(Code::kError, "the master's answer is invalid: {}", jsonProblem(error));
   }

@@ -22,6 +22,7 @@ struct TokenSession {
   std::set<std::string> services{};  // empty without a limit, and from a master before 0.7.0
   bool settings = false;
   std::string name{};
+  std::string team{};
 };
 // A command that runs through a master keeps the first answer.
 [[nodiscard]] Result<TokenSession> tokenSession(Context& context);

@@ -25,8 +25,32 @@ namespace {
 
 constexpr uint64_t kDiskLeftByUploads = 64U << 20U;  // the registry may be on the same disk
 
-size_t copiesNeeded(const Inventory& inventory) {
-  return std::min<size_t>(2, inventory.hosts.size());
+constexpr uint64_t kLargestStoreOfTeam = 10ULL << 30U;
+
+// A team's releases stay on its own hosts.
+const std::vector<HostName>& hostsForCopies(const Inventory& inventory, const Manifest& manifest) {
+  const Team* team = inventory.teamOf(manifest.service);
+  return team != nullptr ? inventory.groups.at(team->hosts) : inventory.host_order;
+}
+
+size_t copiesNeeded(const Inventory& inventory, const Manifest& manifest) {
+  return std::min<size_t>(2, hostsForCopies(inventory, manifest).size());
+}
+
+Result<void> checkStoreOfTeam(const Inventory& inventory, const ReleaseInfo& info) {
+  const Team* team = inventory.teamOf(info.service);
+  if (team == nullptr) return {};
+  CCTL_TRY(uint64_t size, release::uploadSize(info));
+  CCTL_TRY(const release::StoreListing stored, release::ReleaseStore(inventory.releases).list());
+  for (const release::ReleaseSummary& one : stored.releases)
+    if (inventory.teamOf(one.service) == team &&
+        (one.service != info.service || one.version != info.version))
+      size += one.size;
+  if (size <= kLargestStoreOfTeam) return {};
+  return fail(Code::kRefused,
+              "nothing was uploaded: the releases of the team {} would take {} on this master, and "
+              "may take {}; an operator can remove some from {}",
+              team->name, humanSize(size), humanSize(kLargestStoreOfTeam), inventory.releases);
 }
 
 // The connected hosts for one process.
@@ -38,24 +62,25 @@ struct UploadHosts {
 Result<UploadHosts> hostsForUpload(Operation& operation, const Manifest& manifest) {
   const Inventory& inventory = operation.inventory();
   CCTL_TRY(const Desired desired, readDesired(operation.registers, manifest.service));
-  const auto among = [](const std::vector<HostName>& names) {
-    return [set = std::set(names.begin(), names.end())](const HostConnection* host) {
+  const auto among = [](const std::vector<HostName>& hosts) {
+    return [set = std::set(hosts.begin(), hosts.end())](const HostConnection* host) {
       return set.contains(host->name);
     };
   };
   HostErrors errors;
-  operation.fleet.begin(inventory.host_order, Need::kShim);
-  std::vector<HostConnection*> all = connectedOf(operation.fleet, inventory.host_order, errors);
+  const std::vector<HostName>& names = hostsForCopies(inventory, manifest);
+  operation.fleet.begin(names, Need::kShim);
+  std::vector<HostConnection*> all = connectedOf(operation.fleet, names, errors);
   std::stable_partition(all.begin(), all.end(),
                         among(hostsOf(placementOf(manifest.service, desired))));
   const auto others =
       std::stable_partition(all.begin(), all.end(), among(eligibleHosts(inventory, manifest)));
-  if (others != all.begin() && all.size() >= copiesNeeded(inventory))
+  if (others != all.begin() && all.size() >= copiesNeeded(inventory, manifest))
     return UploadHosts{{all.begin(), others}, all};
   if (errors.empty()) return fail(Code::kBadInput, "{}: `place` allows no host", manifest.service);
   return fail(Code::kUnreachable,
               "nothing was uploaded: it needs {}, including one where {} may run: {}",
-              counted(copiesNeeded(inventory), "reachable host"), manifest.service,
+              counted(copiesNeeded(inventory, manifest), "reachable host"), manifest.service,
               describeHostErrors(errors).message);
 }
 
@@ -113,7 +138,7 @@ Result<void> copyUploadToHosts(Operation& operation, const ReleaseSource& releas
                                NewCopies& made) {
   CCTL_TRY(const Manifest* manifest, operation.inventory().service(release.info.service.str()));
   CCTL_TRY(const UploadHosts hosts, hostsForUpload(operation, *manifest));
-  const size_t needed = copiesNeeded(operation.inventory());
+  const size_t needed = copiesNeeded(operation.inventory(), *manifest);
   const std::string no_spec;
   HostErrors errors;
   size_t copies = 0;
@@ -158,6 +183,7 @@ Result<ReleaseSource> checkUpload(Operation& operation, release::UploadHeader he
   info.service = inventory.applicationOf(info.service);
   CCTL_TRY(const std::vector<ServiceName> processes, inventory.processes(info.service.str()));
   CCTL_CHECK(checkSameAsStored(release::ReleaseStore(inventory.releases), info));
+  CCTL_CHECK(checkStoreOfTeam(inventory, info));
   for (const ServiceName& process : processes) {
     const Manifest& manifest = inventory.services.at(process);
     if (!manifest.has_release)

@@ -54,7 +54,7 @@ void warnOfLostSignOff(Operation& operation) {
   if (!allowed || !all) return;  // the commands that need them report that
   for (const auto& [service, desired] : *all) {
     if (desired.spec_digest.empty() || inventory.findService(service) == nullptr ||
-        inventory.isConsulAgent(service))
+        inventory.isConsulAgent(service) || inventory.teamOf(service) != nullptr)
       continue;
     Placement placement = placementOf(service, desired);
     std::erase_if(placement,

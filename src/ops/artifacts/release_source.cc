@@ -46,11 +46,18 @@ Result<release::SignOffVerdict> judge(const Inventory& inventory, const ReleaseI
                                   release::ReleaseStore::sums(info), signatures, now);
 }
 
+Result<void> requireSignOff(const Inventory& inventory, const ReleaseInfo& info,
+                            const release::SignOffVerdict& verdict) {
+  if (const Team* team = inventory.teamOf(info.service); team != nullptr && team->waives_sign_off)
+    return {};
+  return release::checkSignOff(inventory.sign_off, info, verdict);
+}
+
 Result<ReleaseSource> signedOff(const Inventory& inventory, const Store& store,
                                 const ReleaseInfo& info, const Signatures& signatures,
                                 WallTime now) {
   CCTL_TRY(const release::SignOffVerdict verdict, judge(inventory, info, signatures, now));
-  CCTL_CHECK(release::checkSignOff(inventory.sign_off, info, verdict));
+  CCTL_CHECK(requireSignOff(inventory, info, verdict));
   ReleaseSource source{info, release::fileOpener(store, info), verdict.signers};
   source.store = store;
   for (const release::SignatureVerdict& signature : verdict.signatures)
@@ -323,7 +330,7 @@ Result<ReleaseSource> offeredRelease(const Inventory& inventory, const ReleaseIn
     if (std::ranges::count(all, offered[i], &release::StoredSignature::text) == 0)
       all.push_back({fmt::format("uploaded signature {}", i + 1), offered[i]});
   CCTL_TRY(const release::SignOffVerdict verdict, judge(inventory, info, all, now));
-  CCTL_CHECK(release::checkSignOff(inventory.sign_off, info, verdict));
+  CCTL_CHECK(requireSignOff(inventory, info, verdict));
   return signedOff(inventory, store, info, release::worthKeeping(verdict, 0), now);
 }
 

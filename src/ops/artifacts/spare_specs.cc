@@ -5,6 +5,7 @@
 #include "ops/artifacts/host_check.h"
 #include "ops/artifacts/specs.h"
 #include "ops/core/probe.h"
+#include "ops/secrets/secret_values.h"
 #include "protocol/releases.h"
 #include "protocol/spare_specs.h"
 
@@ -36,6 +37,16 @@ Result<void> handSpecTo(HostPool& fleet, const std::vector<HostName>& hosts,
   return fail(Code::kUnreachable, "no host of that service has taken them");
 }
 
+// It is the only manifest that the platform has. These hosts keep the service's secrets anyway.
+void storeSpecOfTeam(Operation& operation, const ServiceName& service, const std::string& spec) {
+  const std::set<HostName> masters = masterKeepers(operation.inventory(), operation.secrets);
+  const std::vector<HostName> names(masters.begin(), masters.end());
+  operation.fleet.begin(names, Need::kShim);
+  if (!pushSpec(operation, service, spec, connectedOf(operation.fleet, names)) &&
+      !operation.isCancelled())
+    operation.events.warning(service.str(), "a master's host has not stored a copy of its spec");
+}
+
 }  // namespace
 
 std::set<std::string> hiddenVariablesIn(const Inventory& inventory, const Manifest& manifest) {
@@ -53,6 +64,7 @@ std::set<std::string> hiddenVariablesIn(const Inventory& inventory, const Manife
 
 void storeSpareSpec(Operation& operation, const Inventory& inventory, const Manifest& manifest,
                     const std::string& spec, const std::vector<HostName>& placed) {
+  if (!manifest.team.empty()) return storeSpecOfTeam(operation, manifest.service, spec);
   std::vector<HostName> keepers = hiddenVariablesIn(inventory, manifest).empty()
                                       ? operation.inventory().registry_hosts
                                       : allowedHosts(inventory, manifest);
@@ -88,7 +100,8 @@ Result<std::vector<std::string>> withdrawExposedSpecs(HostPool& fleet, const Inv
              askHost<protocol::SpecText>(fleet, host.name,
                                          protocol::SpecGetRequest{one.service, one.digest}));
     const Result<Spec> spec = parseSpec(stored.text);
-    if (!spec || std::ranges::count(allowedHosts(inventory, spec->manifest), host.name) > 0)
+    if (!spec || !spec->manifest.team.empty() ||
+        std::ranges::count(allowedHosts(inventory, spec->manifest), host.name) > 0)
       continue;
     std::set<std::string> names = hiddenVariablesIn(inventory, spec->manifest);
     if (names.empty()) continue;

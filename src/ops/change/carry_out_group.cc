@@ -42,6 +42,7 @@
 #include "ops/runs/one_off.h"
 #include "ops/serving_checks/dependent_minimum.h"
 #include "ops/serving_checks/peers.h"
+#include "ops/teams/team_admission.h"
 
 namespace cctl::ops {
 namespace {
@@ -202,6 +203,9 @@ Result<Seen> observeUnderLock(GroupRun& run, Change& change) {
   }
   const Timer timer(run.operation.runtime(), kSnapshotLasts);
   CCTL_TRY(const Seen placed, observeAndCheck(run, change.observer(), Depth::kPlacement));
+  if (!run.operation.team.empty())
+    CCTL_CHECK(reserveForTeam(run.operation, teamNeedsOf(run.wanted, placed),
+                              change.lease(run.wanted.services.front().service).holder().id));
   Result<Seen> pushed;
   const auto record_commits = [&] {
     for (const WantedService& one : run.wanted.services) {

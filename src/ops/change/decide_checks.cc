@@ -7,6 +7,7 @@
 #include "model/config/spec.h"
 #include "model/core/node_set.h"
 #include "model/core/private_paths.h"
+#include "model/parse/read_links.h"
 #include "model/render/links.h"
 #include "model/render/shadowed.h"
 #include "ops/advice/remedies.h"
@@ -48,8 +49,9 @@ void sudoCanWork(Check& c) {
                        c.wanted.needs_setuid));
 }
 
+// A team must not learn of the platform's variables.
 void nothingIsShadowed(Check& c) {
-  if (c.wanted.from_checkout)
+  if (c.wanted.from_checkout && c.manifest().team.empty())
     for (const Problem& one : findShadowedSettings(c.inventory(), c.manifest()))
       c.warn("", one.text());
 }
@@ -248,6 +250,20 @@ void dependenciesAreDeployed(Check& c) {
                NextStep{"must come first", deployCommandFor(c.inventory(), needed)});
 }
 
+// `validate` has trusted the names of teams' services.
+void linksToTeamsFit(Check& c) {
+  const auto leads_to_team = [&](const ServiceLink& link) {
+    return c.inventory().teamOf(link.target) != nullptr;
+  };
+  if (!c.wanted.from_checkout || !c.manifest().team.empty() ||
+      std::ranges::none_of(c.manifest().links, leads_to_team))
+    return;
+  Problems problems;
+  Problems warnings;
+  checkLinkTargets(c.inventory(), c.manifest(), true, problems, warnings);
+  if (!problems.empty()) c.require(fail(toError(problems.sorted())));
+}
+
 // The inventory keeps both ends of a link to a `local` port together, so both must move.
 void localLinksHold(Check& c) {
   if (c.wanted.isMove()) return;
@@ -307,8 +323,8 @@ NextStep withTodaysManifest(const Check& c) {
 void routesAreFree(Check& c) {
   if (c.wanted.isMove()) return;
   const auto stays = [&](const ServiceName& owner) {
-    return isAboutWholeInventory(c.command.settings) ? c.command.spared.contains(owner)
-                                                     : !c.command.scope.contains(owner);
+    if (!isAboutWholeInventory(c.command.settings)) return !c.command.scope.contains(owner);
+    return c.command.spared.contains(owner) || c.inventory().teamOf(owner) != nullptr;
   };
   // Without --set, `apply` skips a service that is not deployed.
   const std::string apply =
@@ -456,6 +472,7 @@ constexpr CheckRow kChecks[] = {
     {Known::kPlan,       Applies::kToSpec,  Severity::kInvalid,  restoreIsSafe},
     {Known::kPlan,       Applies::kToSpec,  Severity::kInvalid,  routesAreFree},
     {Known::kPlan,       Applies::kToSpec,  Severity::kInvalid,  localLinksHold},
+    {Known::kPlacement,  Applies::kToSpec,  Severity::kInvalid,  linksToTeamsFit},
     {Known::kPlan,       Applies::kToSpec,  Severity::kInvalid,  [](Check& c) { c.require(c.seen.plan->proxies_fit); }},
     {Known::kPlan,       Applies::kToSpec,  Severity::kInvalid,  routeSecretsAreValid},
     {Known::kPlan,       Applies::kToSpec,  Severity::kInvalid,  [](Check& c) { c.require(c.seen.plan->chains_stay); }},

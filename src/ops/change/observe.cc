@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "model/config/master_service.h"
+#include "model/config/team_rules.h"
 #include "model/render/links.h"
 #include "ops/advice/refusals.h"
 #include "ops/artifacts/stage.h"
@@ -29,12 +30,14 @@
 #include "ops/ingress/ingress_checks.h"
 #include "ops/placement/placement_risks.h"
 #include "ops/plan/endpoint_health.h"
+#include "ops/plan/ownership.h"
 #include "ops/ports/reachability.h"
 #include "ops/queries/past_clients.h"
 #include "ops/rendering/deployed_keys.h"
 #include "ops/rendering/unrecorded_version.h"
 #include "ops/serving_checks/peers.h"
 #include "ops/state/read_sets.h"
+#include "ops/teams/team_admission.h"
 
 namespace cctl::ops {
 namespace {
@@ -67,6 +70,8 @@ Result<Seen> observePlacements(Operation& operation, const Wanted& wanted) {
       CCTL_TRY(seen.desired[name], readDesired(operation.registers, name));
     }
     if (!one.hasSpec()) continue;
+    CCTL_CHECK(admitTeamSpec(operation, *one.inventory, one.manifest(),
+                             one.isMove() ? TeamSpecUse::kAsDeployed : TeamSpecUse::kOwnOnly));
     Result<SeenPlacement> placed = observeIntent(operation, one, earlier);
     if (!placed) {
       refusals.add(fail(placed.error()));
@@ -79,6 +84,7 @@ Result<Seen> observePlacements(Operation& operation, const Wanted& wanted) {
     if (one.goal == Goal::kRollOut) earlier[one.service] = placement->intent.instances;
   }
   CCTL_CHECK(refusals.result());
+  if (!operation.team.empty()) CCTL_CHECK(checkTeamQuota(operation, teamNeedsOf(wanted, seen)));
   if (operation.inventory().ingress &&
       !std::ranges::all_of(wanted.services, &WantedService::isMove)) {
     CCTL_TRY(seen.ingress, readIngressRecord(operation.registers));
@@ -279,6 +285,19 @@ Result<void> checkTargetsFit(Operation& operation, const WantedService& wanted,
 }
 
 }  // namespace
+
+std::map<ServiceName, uint64_t> teamNeedsOf(const Wanted& wanted, const Seen& seen) {
+  TeamNeeds needs;
+  for (const WantedService& one : wanted.services) {
+    if (one.goal != Goal::kRollOut) continue;
+    const SeenPlacement& placement = *seen.services.at(one.service).placement;
+    const Placement& placed = placement.intent.instances;
+    const size_t count =
+        placed.size() + (one.isMove() ? instancesNotIn(placement.before, placed).size() : 0);
+    needs[one.service] = count * quotaOfInstance(one.manifest());
+  }
+  return needs;
+}
 
 Staging stagingOf(const WantedService& wanted, const SeenPlacement& placement,
                   const std::string& spec) {

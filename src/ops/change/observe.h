@@ -30,4 +30,7 @@ SeenReadiness observeReadiness(Operation& operation, const WantedService& wanted
 Staging stagingOf(const WantedService& wanted, const SeenPlacement& placement,
                   const std::string& spec);
 
+// What each service would take of its team's quota. `seen` must have the placements.
+std::map<ServiceName, uint64_t> teamNeedsOf(const Wanted& wanted, const Seen& seen);
+
 }  // namespace cctl::ops

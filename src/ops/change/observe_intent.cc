@@ -84,7 +84,7 @@ Result<std::vector<VariableSet>> keptVariables(Operation& operation, const Wante
 // it.
 Result<SecretValues> secretsOfDeploy(Operation& operation, const WantedService& wanted,
                                      const Desired& desired, RunSetting setting) {
-  if (operation.secrets.runs_sources || !wanted.names_version ||
+  if (operation.secrets.runs_sources || operation.secrets.sent || !wanted.names_version ||
       desired.rolling_to != wanted.version.str())
     return loadSecrets(operation, wanted);
   setting.values = stagedRevision(desired);
@@ -351,7 +351,8 @@ Result<SecretValues> loadSecrets(Operation& operation, const WantedService& want
   };
   CCTL_TRY(SecretValues needed,
            load(wanted.hasHooks() ? DeployHooks::kInclude : DeployHooks::kSkip));
-  if (wanted.hasHooks() || !wanted.from_checkout || !operation.secrets.runs_sources) return needed;
+  const bool has_sources = operation.secrets.runs_sources || operation.secrets.sent;
+  if (wanted.hasHooks() || !wanted.from_checkout || !has_sources) return needed;
   // A pipeline's hooks get the stored values. Not every operator can read those sources.
   return load(DeployHooks::kInclude).value_or(std::move(needed));
 }

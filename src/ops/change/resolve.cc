@@ -14,6 +14,8 @@
 #include "ops/checkout/inventory_commit.h"
 #include "ops/plan/siblings.h"
 #include "ops/state/hook_record.h"
+#include "ops/teams/handover.h"
+#include "ops/teams/team_services.h"
 #include "release/release_store.h"
 
 namespace cctl::ops {
@@ -24,6 +26,7 @@ Result<std::vector<WantedService>> wantedProcesses(Operation& operation,
                                                    const DeployRequest& request,
                                                    const ReleaseSource& release) {
   CCTL_TRY(const auto processes, operation.inventory().processes(request.service.str()));
+  CCTL_CHECK(checkHasManifest(operation, request.service));
   std::vector<WantedService> all;
   for (const ServiceName& process : processes) {
     WantedService& one =
@@ -32,7 +35,7 @@ Result<std::vector<WantedService>> wantedProcesses(Operation& operation,
     one.from_checkout = one.names_version = one.yields_to_colleagues = true;
     one.names_source = request.sources.given != nullptr;
   }
-  if (!operation.secrets.runs_sources) {
+  if (!operation.secrets.runs_sources && operation.team.empty()) {
     CCTL_CHECK(heedOperators(operation, request.service, request.job, all));
     CCTL_CHECK(request.job.settings
                    ? admitJobSettings(operation, request.service, request.job, all)
@@ -50,7 +53,8 @@ Result<std::vector<WantedService>> wantedProcesses(Operation& operation,
 void addInOrder(const Inventory& inventory, const ServiceName& service, std::set<ServiceName>& seen,
                 std::vector<ServiceName>& order) {
   const ServiceName application = inventory.applicationOf(service);
-  if (!seen.insert(application).second) return;
+  // A team may not have deployed the service that the platform depends on.
+  if (!inventory.hasService(application) || !seen.insert(application).second) return;
   const std::vector<ServiceName> processes = inventory.processesOf(application);
   for (const ServiceName& process : processes) {
     const Manifest& manifest = inventory.services.at(process);
@@ -69,6 +73,31 @@ std::vector<ServiceName> deployOrder(const Inventory& inventory) {
   for (const ServiceName& service : startOrder(inventory.services))
     addInOrder(inventory, service, seen, order);
   return order;
+}
+
+// What `apply` compares with its manifests. Each owner applies only its own, and only the platform
+// removes a service whose manifest is gone.
+Result<std::vector<ServiceName>> servicesOfOwner(Operation& operation) {
+  const Inventory& inventory = operation.inventory();
+  std::vector<ServiceName> services;
+  for (const ServiceName& service : deployOrder(inventory)) {
+    const Manifest& manifest = inventory.services.at(service);
+    if (!manifest.is_stand_in && manifest.team == operation.team)
+      services.push_back(service);
+    else if (manifest.is_stand_in && inventory.teamOf(service)->name == operation.team)
+      operation.warnOnce(
+          service.str(),
+          fmt::format("is deployed, but has no manifest; 'clusterctl retire {}' removes it",
+                      service));
+  }
+  if (!operation.team.empty()) return services;
+  CCTL_TRY(const std::vector<ServiceName> deployed, deployedServices(operation.registers));
+  for (const ServiceName& service : deployed) {
+    if (inventory.findService(service) != nullptr || isMasterService(inventory, service)) continue;
+    CCTL_TRY(const bool is_kept, isKeptForTeam(operation, service));
+    if (!is_kept) services.push_back(service);
+  }
+  return services;
 }
 
 bool isAppliedBy(const ApplyRequest& request, const Inventory& inventory,
@@ -185,6 +214,7 @@ WantedService wantedFromInventory(const Operation& operation, const ServiceName&
 }
 
 Result<Wanted> resolve(Operation& operation, const DeployRequest& request) {
+  CCTL_CHECK(checkHasManifest(operation, request.service));
   CCTL_TRY(const ReleaseSource release,
            resolveRelease(operation, request.service, request.version, request.sources,
                           request.dry_run, FetchFiles::kWhenNeeded));
@@ -221,6 +251,7 @@ Result<NamedReleases> resolveNamedReleases(Operation& operation, const ApplyRequ
     }
   NamedReleases releases;
   for (const auto& [name, version] : request.versions) {
+    CCTL_CHECK(checkHasManifest(operation, name));
     CCTL_TRY(const ReleaseSource release, resolveRelease(operation, name, version, request.sources,
                                                          request.dry_run, FetchFiles::kWhenNeeded));
     for (const ServiceName& process : inventory.processesOf(name))
@@ -231,7 +262,7 @@ Result<NamedReleases> resolveNamedReleases(Operation& operation, const ApplyRequ
 
 // A `--set` that names only deployed versions can have no other purpose than to force the files.
 static Result<CheckoutUse> chooseCheckoutUse(Operation& operation, const ApplyRequest& request) {
-  if (request.service) return CheckoutUse::kIfCurrent;
+  if (request.service || !operation.team.empty()) return CheckoutUse::kIfCurrent;
   if (request.versions.empty())
     return checkNotOutdated(operation, [](const std::string& name) { return name == kClusterFile; })
         .transform([] { return CheckoutUse::kRestore; })
@@ -252,11 +283,8 @@ Result<Wanted> resolve(Operation& operation, const ApplyRequest& request,
   const Inventory& inventory = operation.inventory();
   CCTL_TRY(const CheckoutUse settings, chooseCheckoutUse(operation, request));
   Wanted wanted{.settings = settings};
-  std::vector<ServiceName> services = deployOrder(inventory);
-  CCTL_TRY(const std::vector<ServiceName> deployed, deployedServices(operation.registers));
-  for (const ServiceName& service : deployed)
-    if (inventory.findService(service) == nullptr && !isMasterService(inventory, service))
-      services.push_back(service);
+  if (request.service) CCTL_CHECK(checkHasManifest(operation, *request.service));
+  CCTL_TRY(const std::vector<ServiceName> services, servicesOfOwner(operation));
   for (const ServiceName& service : services) {
     if (!isAppliedBy(request, inventory, service)) continue;
     WantedService one = wantedFromInventory(operation, service, "apply", {request});

@@ -63,7 +63,7 @@ ContentDigests digestsOf(const CheckoutFiles& contents, const DigestKey& key,
 
 TemplateDigests digestsOfTemplates(const Inventory& inventory, const ContentDigests& digests) {
   TemplateDigests templates;
-  for (const auto& [service, manifest] : inventory.services)
+  for (const auto& [service, manifest] : inventory.asWritten().services)
     for (const std::string& file : templatesOf(inventory, service))
       if (const auto found = digests.find("inventory/templates/" + file); found != digests.end())
         templates[inventory.applicationOf(service)].insert(*found);
@@ -208,7 +208,7 @@ Result<bool> wasRecorded(Operation& operation, const std::string& entry, const S
 
 void addSpecDigests(const Inventory& inventory, const DigestKey& key, ContentDigests& digests) {
   std::set<ServiceName> sent;
-  for (const auto& [service, manifest] : inventory.services)
+  for (const auto& [service, manifest] : inventory.asWritten().services)
     if (digests.contains(manifestFileOf(inventory.applicationOf(service))))
       sent.insert({service, inventory.applicationOf(service)});
   for (const ServiceName& name : sent) {

@@ -22,19 +22,18 @@ Result<void> checkJobSize(const char* what, size_t size, size_t limit) {
               what, limit >> 10U);
 }
 
-// Parses a CI job's manifest. The parser limits its depth, and its number of values.
-Result<Node> parseJobManifest(const std::string& text) {
+}  // namespace
+
+Result<Node> parseSentManifest(const std::string& text, const std::string& name) {
   CCTL_CHECK(checkJobSize("a manifest", text.size(), kLargestJobManifest));
   Node manifest;
-  if (Problems problems; !parseYaml(text, "this job's manifest", manifest, problems))
+  if (Problems problems; !parseYaml(text, name, manifest, problems))
     return fail(toError(problems.sorted()));
-  if (!manifest.isMap()) return fail(Code::kBadInput, "this job's manifest is not a map");
+  if (!manifest.isMap()) return fail(Code::kBadInput, "{} is not a map", name);
   CCTL_CHECK(
       checkJobSize("a manifest", textBytesOf(manifest), kLargestJobManifest));  // with its aliases
   return manifest;
 }
-
-}  // namespace
 
 JobSettings jobSettingsOf(const Inventory& inventory, const ServiceName& application) {
   JobSettings settings{.cluster = inventory.cluster,
@@ -66,7 +65,8 @@ Result<JobSettings> decodeJobSettings(const std::string& text) {
                   "this master cannot read the job's settings; run 'clusterctl serve --install'");
     JobSettings settings{.cluster = json.at("cluster"),
                          .commit = commitFromJson(json.value("commit", Json()))};
-    CCTL_TRY(settings.files.manifest, parseJobManifest(json.at("manifest")));
+    CCTL_TRY(settings.files.manifest,
+             parseSentManifest(json.at("manifest"), "this job's manifest"));
     json.at("templates").get_to(settings.files.templates);
     json.at("variables").get_to(settings.variables);
     return settings;

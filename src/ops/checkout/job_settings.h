@@ -18,6 +18,10 @@ struct JobSettings {
   std::optional<GitCommit> commit{};  // of the job's inventory
 };
 
+// Parses a manifest from a client, which errors call `name`. It limits the size, the depth and the
+// number of values.
+[[nodiscard]] Result<Node> parseSentManifest(const std::string& text, const std::string& name);
+
 JobSettings jobSettingsOf(const Inventory& inventory, const ServiceName& application);
 
 // Both fail with kBadInput if the settings are too large.

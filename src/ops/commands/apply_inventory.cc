@@ -11,6 +11,8 @@
 #include "ops/commands/zone_forecast.h"
 #include "ops/effects/host_settings.h"
 #include "ops/ingress/ingress_steps.h"
+#include "ops/teams/handover.h"
+#include "ops/teams/team_request.h"
 #include "release/release_store.h"
 
 namespace cctl::ops {
@@ -22,23 +24,34 @@ struct Draft {
   Wanted wanted;
   Seen seen;
   Proposal proposal;
+  std::vector<OwnerChange> owners;
 };
+
+bool isOfWholePlatform(const Operation& operation, const ApplyRequest& request) {
+  return !request.service && operation.team.empty();
+}
 
 Result<Draft> makeDraft(Operation& live, const ApplyRequest& request) {
   CCTL_TRY(const NamedReleases named, resolveNamedReleases(live, request));
   live.fleet.begin(live.inventory().registry_hosts, Need::kPlaced);
   CCTL_TRY(const PlanSnapshot cluster, takePlanSnapshot(live, request.service));
   Draft draft;
+  if (isOfWholePlatform(live, request)) {
+    CCTL_TRY(draft.owners, findOwnerChanges(cluster.whole->operation()));
+  }
+  for (const OwnerChange& one : draft.owners) live.events.phase(one.text);
+  if (!request.service) warnOfSharedHosts(live);
   CCTL_TRY(draft.wanted, resolve(cluster.whole->operation(), request, named));
   CCTL_TRY(const auto snapshot, connectFor(cluster.whole->operation(), draft.wanted));
   Operation& observer = snapshot->operation();
   CCTL_TRY(draft.seen, observe(observer, draft.wanted, Depth::kPreview));
   draft.proposal = decide(draft.wanted, draft.seen);
   CCTL_CHECK(acceptProposal(live, draft.proposal, Severity::kInvalid));
-  if (!request.service) warnOfLostSignOff(live);
+  if (isOfWholePlatform(live, request)) warnOfLostSignOff(live);
   CCTL_CHECK(warnOfZoneLosses(observer, draft.wanted, draft.seen));
 
   CCTL_TRY(draft.proposal.drained, readDrained(observer.registers));
+  if (!live.team.empty()) return draft;  // the hosts' settings are the platform's
   const std::set<HostName> viewing = live.inventory().hostsWithViews();
   const std::vector<HostName> hosts(viewing.begin(), viewing.end());
   live.fleet.begin(hosts, Need::kShim);
@@ -106,6 +119,11 @@ Result<void> performApply(Operation& operation, const ApplyRequest& request, Dra
                           ApplyOutcome& outcome) {
   const Timer timer(operation.runtime());
   if (request.service == ServiceName(kIngressService)) CCTL_CHECK(retryOrdersNow(operation));
+  CCTL_CHECK(recordOwnerChanges(operation, draft.owners));
+  if (isOfWholePlatform(operation, request))
+    if (const Result<void> stored = storeBackupSecrets(operation); !stored)
+      operation.warnOnce("", "the masters lack the secrets of `backups`, which teams need: " +
+                                 stored.error().message);
   CarriedOut done = carryOut(operation, approvedGroups(draft.wanted, draft.proposal),
                              {.tasks = tasksOf(draft.proposal),
                               .parallel = request.parallel,
@@ -114,7 +132,7 @@ Result<void> performApply(Operation& operation, const ApplyRequest& request, Dra
                              sentWithoutWork(operation.inventory(), request, draft));
   for (DeployOutcomes& group : done.groups) addApplied(std::move(group), outcome);
   if (done.refusal) outcome.error = done.refusal;
-  done.end.orders_certificates = !outcome.error;
+  done.end.orders_certificates = !outcome.error && operation.team.empty();
   if (done.needs_finish) outcome.propagation = finish(*done.operation, done.end);
   if (done.refusal && !outcome.any_applied) return fail(*done.refusal);
   if (!outcome.error) outcome.error = draft.proposal.blocked;

@@ -16,6 +16,7 @@ Result<PlanSnapshot> takePlanSnapshot(Operation& operation,
   registry::ReadSet wanted = clusterRegisters(inventory);
   for (const auto& [service, manifest] : inventory.services) {
     if (only && *only != service && *only != inventory.applicationOf(service)) continue;
+    if (manifest.is_stand_in || manifest.team != operation.team) continue;
     services.insert(service);
     addRegisters(wanted, serviceRegisters(inventory, service));
     wanted.keys.insert({"lock/" + service.str(), "retired/" + service.str()});

@@ -67,6 +67,13 @@ Result<RetireView> examineRetire(Operation& operation, const ServiceName& servic
            isRetired(operation.registers, one).value_or(false);
   });
   const Inventory& inventory = operation.inventory();
+  // No team keeps an operator from retiring a service of the platform.
+  const auto is_of_team = [&](const ClientProcess& one) {
+    return inventory.teamOf(service) == nullptr && one.as &&
+           inventory.teamOf(one.as->service) != nullptr;
+  };
+  std::erase_if(clients.watchers, is_of_team);
+  std::erase_if(clients.clients, [&](const SeenClient& one) { return is_of_team(one.client); });
   CCTL_TRY(const IngressRecord ingress,
            inventory.ingress ? readIngressRecord(operation.registers) : IngressRecord());
   std::vector<HttpRoute> borrowing = routesBorrowingFrom(ingress, service.str());

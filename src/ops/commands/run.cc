@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/digest.h"
+#include "model/config/team_rules.h"
 #include "model/core/output_mask.h"
 #include "model/place/rules.h"
 #include "ops/artifacts/release_source.h"
@@ -17,6 +18,7 @@
 #include "ops/rendering/deployed.h"
 #include "ops/rendering/render_context.h"
 #include "ops/serving_checks/replica_set.h"
+#include "ops/teams/team_admission.h"
 
 namespace cctl::ops {
 namespace {
@@ -131,6 +133,7 @@ Result<protocol::RunResult> runMasked(Operation& operation, const RunCommandRequ
   };
   protocol::RunRequest run{"run-" + randomHex(8), rendering.spec, rendering.pre_deploy,
                            request.timeout,       false,          operation.caller(0)};
+  if (!operation.team.empty()) run.timeout = kLongestTeamWait;
   run.inside = request.inside;
   run.input = request.input != nullptr;
   run.watches_input = request.watches_input;
@@ -168,6 +171,8 @@ Result<RunCommandOutcome> runCommand(Operation& operation, const RunCommandReque
                 request.inside ? "" : ", or name a release with --version");
   CCTL_TRY(const Inventory inventory, inventoryForRun(operation, request, desired));
   const Manifest& manifest = inventory.services.at(request.service);
+  CCTL_CHECK(admitTeamSpec(operation, inventory, manifest, TeamSpecUse::kOwnOnly));
+  if (request.host) CCTL_CHECK(checkTeamHost(operation, *request.host));
   Placement placement = placementOf(request.service, desired);
   if (placement.empty()) placement = examplePlacement(inventory, manifest);
 
@@ -177,6 +182,7 @@ Result<RunCommandOutcome> runCommand(Operation& operation, const RunCommandReque
   CCTL_TRY(const RunPlace place, chooseRunPlace(operation, request, manifest, desired, placement));
   const Placed& where = place.where;
   const Version& version = place.version;
+  CCTL_CHECK(checkTeamHost(operation, where.host));
   if (!request.inside) CCTL_CHECK(checkDataPresent(operation, manifest, where));
   CCTL_CHECK(addMemberLists(operation, inventory, manifest, placement, *context));
   CCTL_TRY(const ReleaseSource release, releaseForRun(operation, request, version));
@@ -198,8 +204,12 @@ Result<RunCommandOutcome> runCommand(Operation& operation, const RunCommandReque
   ChangeRecord record = newRecord(operation, ChangeRecord::kRunsCommand, randomHex(8));
   record.signed_by = release.signers;
   // The history gets its entry only at the end, which a killed command never reaches.
-  tryToRecordInAudit(operation, AuditChain::kCommands, ChangeRecord::kRunsCommand,
-                     fmt::format("started with {} {} on {}", request.service, version, where.host));
+  const std::string start =
+      fmt::format("started with {} {} on {}", request.service, version, where.host);
+  if (operation.team.empty())
+    tryToRecordInAudit(operation, AuditChain::kCommands, ChangeRecord::kRunsCommand, start);
+  else
+    CCTL_CHECK(recordInAudit(operation, AuditChain::kCommands, ChangeRecord::kRunsCommand, start));
   operation.reached("run");
   auto result = runMasked(operation, request, outcome, rendering);
   ChangeEnd end =

@@ -28,6 +28,8 @@
 
 namespace cctl::ops {
 
+using SentSecrets = std::map<ServiceName, SecretValues>;
+
 // How an operation gets the values of secrets, and which hosts keep them (secrets/secret_values.h).
 struct SecretAccess {
   bool runs_sources = true;    // false in a master: it uses only the values that hosts keep
@@ -41,6 +43,7 @@ struct SecretAccess {
   std::shared_ptr<Resolved> resolved = std::make_shared<Resolved>();
   // If set, a source's command gets the terminal. Called with true before that, and false after.
   std::function<void(bool)> on_prompt{};
+  std::shared_ptr<const SentSecrets> sent{};  // by a team's client, in the place of its sources
 };
 
 // The warnings that a command has given, so that it gives each only once. Thread-safe.
@@ -103,6 +106,7 @@ struct OperationShared {
   std::optional<Millis> run_wait{};  // the operator's limit for that wait
   // In a master: the token that has interrupted the command, or "".
   std::function<std::string()> interrupted_by{};
+  std::string team{};  // in a master: that of the token, whose limits bind the command
 
   // What any copy learns, all of them know.
   std::shared_ptr<ReportedOnce> reported = std::make_shared<ReportedOnce>();

@@ -124,6 +124,8 @@ class HostPool {
   virtual const Inventory& inventory() const = 0;
   // In a master: inventory() is its newest one from now on. The earlier ones stay valid.
   virtual void renewInventory() {}
+  // In a master: inventory() is this one from now on, which must have the same hosts.
+  virtual void useInventory(const std::shared_ptr<const Inventory>& /*inventory*/) {}
   virtual EventSink& events() = 0;
   virtual const CancelToken* cancel() const = 0;
   virtual size_t forks() const = 0;  // how many hosts may be worked on at a time

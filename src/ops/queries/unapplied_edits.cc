@@ -96,6 +96,7 @@ void warnOfUnappliedEdits(Operation& operation, const Placement& instances,
   for (const Placed& placed : instances) {
     const ServiceName& service = placed.instance.service;
     if (std::ranges::count(skipped, placed.host) > 0 || !asked.insert(service).second) continue;
+    if (inventory.services.at(service).is_stand_in) continue;
     const auto found = findUnappliedEdits(operation, inventory.services.at(service), placed);
     if (!found && found.error().code != Code::kNotFound) break;  // each further one could time out
     if (found && !found->empty())

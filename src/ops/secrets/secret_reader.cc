@@ -162,7 +162,12 @@ Result<std::string> readSecret(Operation& operation, const std::string& name,
 
 Result<std::string> readSecret(const std::string& name, const SecretSource& source,
                                const std::string& directory, const CancelToken* cancel) {
-  const SecretAccess access;
+  return readSecret(SecretAccess(), name, source, directory, cancel);
+}
+
+Result<std::string> readSecret(const SecretAccess& access, const std::string& name,
+                               const SecretSource& source, const std::string& directory,
+                               const CancelToken* cancel) {
   return SourceReader{directory.empty() ? "." : directory, cancel, access}.secret(name, source);
 }
 

@@ -19,6 +19,12 @@ namespace cctl::ops {
                                              const std::string& directory,
                                              const CancelToken* cancel);
 
+// The same for several secrets, whose sources are read once for each `access`.
+[[nodiscard]] Result<std::string> readSecret(const SecretAccess& access, const std::string& name,
+                                             const SecretSource& source,
+                                             const std::string& directory,
+                                             const CancelToken* cancel);
+
 // Reads a secret for a command that can do without it. It reads only variables and regular files,
 // because a command or a named pipe may wait for a person.
 [[nodiscard]] Result<std::string> readSecretAtHand(const std::string& name,

@@ -75,6 +75,18 @@ Result<void> checkBackupSecretStays(Operation& operation, const Manifest& manife
               manifest.service, name, manifest.secrets_from->text());
 }
 
+// It never takes a stored value, which may be from the service's former owner.
+Result<SecretValues> withSentValues(const Operation& operation, const ServiceName& service,
+                                    const SecretSources& needed, SecretValues values) {
+  const SentSecrets* sent = operation.secrets.sent.get();
+  for (const auto& [name, source] : needed) {
+    if (sent == nullptr || !sent->contains(service) || !sent->at(service).contains(name))
+      return fail(Code::kBadInput, "{}: the team has sent no value for secret {}", service, name);
+    values[name] = sent->at(service).at(name);
+  }
+  return values;
+}
+
 }  // namespace
 
 bool hasSecretsOfHosts(const SecretSources& needed) {
@@ -132,9 +144,12 @@ Result<SecretValues> secretsFor(Operation& operation, const Inventory& inventory
                                 const Manifest& manifest, SecretsFrom from, DeployHooks hooks,
                                 SecretValues values) {
   SecretSources needed = neededSecrets(inventory, manifest, hooks);
-  const bool runs_sources = operation.secrets.runs_sources;
+  // A team's spec has no source that anybody could read.
+  const bool runs_sources = operation.secrets.runs_sources && manifest.team.empty();
   std::erase_if(values, [&](const auto& one) { return needed.erase(one.first) == 0; });
   if (needed.empty()) return values;
+  if (from == SecretsFrom::kSources && !manifest.team.empty())
+    return withSentValues(operation, manifest.service, needed, std::move(values));
   if (from == SecretsFrom::kHosts || !runs_sources) {
     auto stored = currentStoredValues(operation, manifest.service, needed);
     if (!stored && !(runs_sources && stored.error().code == Code::kUnreachable)) return stored;
@@ -149,6 +164,10 @@ Result<SecretValues> secretsFor(Operation& operation, const Inventory& inventory
       if (own) values[name] = *own;
       continue;
     }
+    if (!manifest.team.empty())
+      return fail(Code::kBadInput,
+                  "{}: no reachable host keeps secret {}; the next deploy by the team {} stores it",
+                  manifest.service, name, manifest.team);
     if (!runs_sources)
       return fail(
           Code::kBadInput,

@@ -9,6 +9,7 @@
 
 #include "base/digest.h"
 #include "base/stored_format.h"
+#include "model/config/team.h"
 #include "model/core/names.h"
 #include "registry/register_snapshot.h"
 
@@ -32,7 +33,7 @@ using ApiTokens = std::vector<ApiToken>;
 std::string_view registerOf(const ApiToken& token) {
   const std::set<std::string>& services = token.limits.services;
   const bool is_deploy = token.role == TokenRole::kDeploy;
-  if (token.role == TokenRole::kOnCall ||
+  if (token.role == TokenRole::kOnCall || !token.limits.team.empty() ||
       (is_deploy ? std::ranges::any_of(services, isServicePattern) : !services.empty()))
     return kScopedTokensKey;
   return is_deploy || token.limits.expires ? kLimitedTokensKey : kTokensKey;
@@ -56,6 +57,7 @@ JsonText encodeTokens(const ApiTokens& tokens) {
     list.back().update({{"expires", limits.expires ? Json(formatTime(*limits.expires)) : Json()},
                         {"services", limits.services},
                         {"allow_privileged", limits.allow_privileged}});
+    if (!limits.team.empty()) list.back()["team"] = limits.team;
     if (token.last_used) list.back()["last_used"] = formatTime(*token.last_used);
   }
   return {dumpJson({{"format", kTokensFormat}, {"tokens", list}})};
@@ -65,6 +67,7 @@ JsonText encodeTokens(const ApiTokens& tokens) {
 TokenLimits decodeTokenLimits(const Json& token) {
   TokenLimits limits{std::nullopt, token.at("services").get<std::set<std::string>>(),
                      token.at("allow_privileged")};
+  limits.team = token.value("team", "");
   if (const Json& expires = token.at("expires"); !expires.is_null())
     limits.expires = parseTime(expires.get<std::string>()).value_or(WallTime{});
   return limits;
@@ -134,7 +137,7 @@ Result<void> changeTokens(registry::Registers& registers, const std::string& key
 bool isServicePattern(std::string_view text) { return text.contains('*') || text.starts_with('!'); }
 
 bool TokenLimits::includes(std::string_view name) const {
-  const bool is_reserved = name.starts_with("clusterctl-");
+  const bool is_reserved = name.starts_with(kReservedPrefix);
   return !excludes(name) && std::ranges::any_of(services, [&](const std::string& one) {
     return one == name || (!is_reserved && matchesServicePattern(one, name));
   });

@@ -3,7 +3,7 @@
 //
 //   tokens          `read` and `operate` without limits
 //   limited-tokens  those with an expiry, and `deploy` for named services; unknown to 0.2.0
-//   scoped-tokens   `oncall`, patterns, and services for another role; unknown to 0.12.0
+//   scoped-tokens   `oncall`, teams, patterns, and services for another role; unknown to 0.12.0
 #pragma once
 
 #include <optional>
@@ -24,11 +24,12 @@ std::optional<TokenRole> tokenRoleFromName(std::string_view name);
 struct TokenLimits {
   std::optional<WallTime> expires{};
   // Names of services or applications, in which `*` stands for any text. A leading `!` excludes.
-  // Empty: the whole cluster, which no deploy token has.
+  // Empty: the whole cluster, or all services of `team`. A deploy token has one of the two.
   std::set<std::string> services{};
   // For kDeploy.
   bool allow_privileged = false;
   bool settings = false;  // its jobs deploy their own manifest
+  std::string team{};     // limits it to that entry of `teams`, besides `services`
 
   bool hasExpired(WallTime now) const { return expires && *expires <= now; }
   // No `*` matches clusterctl's own services, such as the ingress, which has every route.

@@ -23,10 +23,27 @@ bool isWithinLimits(const ops::TokenLimits& limits, const ServiceName& name,
                               [&](const ServiceName& one) { return limits.excludes(one.str()); });
 }
 
+// It needs no manifest, because a team creates its services. ops/teams checks the rest.
+bool isWithinTeam(const ops::TokenLimits& limits, const ServiceName& name,
+                  const Inventory& inventory) {
+  const Team* owner = inventory.teamOf(name);
+  return parseServiceName(name.str()) && owner != nullptr && owner->name == limits.team &&
+         (limits.services.empty() ||
+          (inventory.hasService(name) ? isWithinLimits(limits, name, inventory)
+                                      : limits.includes(name.str())));
+}
+
+std::string limitsText(const ops::TokenLimits& limits) {
+  const std::string services = fmt::format("{}", fmt::join(limits.services, ", "));
+  if (limits.team.empty()) return services;
+  return fmt::format("{} of the team {}", services.empty() ? "the services" : services,
+                     limits.team);
+}
+
 Refusal refusalOfServices(const Principal& principal, const Demand& demand,
                           const Inventory& inventory) {
-  const std::string limit = fmt::format("the token {} is limited to {}", principal.name,
-                                        fmt::join(principal.limits.services, ", "));
+  const std::string limit =
+      fmt::format("the token {} is limited to {}", principal.name, limitsText(principal.limits));
   if (demand.services.empty())
     return limit + ", but this request is not; name a service, or use a token for all services";
   const CommandRow* row = demand.row;
@@ -34,8 +51,12 @@ Refusal refusalOfServices(const Principal& principal, const Demand& demand,
       (row == nullptr || (row->role == LeastRole::kOperate && !row->keeps_to_services)))
     return limit + ", but this request can change others; use a token for all services";
   for (const std::string& name : demand.services) {
-    if (isWithinLimits(principal.limits, ServiceName(name), inventory)) continue;
-    if (!principal.limits.services.contains(name) || inventory.hasService(ServiceName(name)))
+    const bool is_of_team = !principal.limits.team.empty();
+    if ((is_of_team ? isWithinTeam : isWithinLimits)(principal.limits, ServiceName(name),
+                                                     inventory))
+      continue;
+    if (is_of_team || !principal.limits.services.contains(name) ||
+        inventory.hasService(ServiceName(name)))
       return fmt::format("{}, and has no access to {}", limit, name);
     return fmt::format("the master's inventory has no manifest {}; run 'clusterctl sync' over SSH",
                        name);
@@ -57,7 +78,9 @@ bool isOpenToRole(const Principal& principal, const Demand& demand) {
              (role == kOnCall && demand.started_by == principal.name);
     case Access::kOperate:
       if (role == kOperate || row == nullptr) return role == kOperate;
-      if (role == kDeploy) return row->role == LeastRole::kDeploy;
+      if (role == kDeploy)
+        return row->role == LeastRole::kDeploy ||
+               (principal.deploysForTeam() && (row->role == LeastRole::kTeam || row->for_teams));
       // It drains instances, but no hosts.
       return role == kOnCall && row->on_call &&
              (row->remote != RemoteOperands::kHostOrInstance || !demand.services.empty());
@@ -69,6 +92,8 @@ bool isOpenToRole(const Principal& principal, const Demand& demand) {
 Refusal refusalOfRole(const Principal& principal, const Demand& demand) {
   const std::string has = fmt::format("the token {} has the role {}", principal.name,
                                       ops::tokenRoleName(principal.role));
+  if (demand.row != nullptr && demand.row->role == LeastRole::kTeam && !principal.deploysForTeam())
+    return fmt::format("'{}' needs SSH, or a team's token with the role deploy", demand.row->name);
   if (!isOpenToRole(principal, demand))
     return demand.access == Access::kUpload
                ? has +
@@ -121,7 +146,7 @@ Refusal refusalOfDemand(const Principal& principal, const Demand& demand,
   if (demand.access == Access::kAnyToken) return std::nullopt;
   if (demand.access == Access::kClosed) return "no token may run this command";
   if (Refusal refusal = refusalOfRole(principal, demand)) return refusal;
-  if (demand.has_settings && !principal.limits.settings)
+  if (demand.has_settings && !principal.limits.settings && !principal.deploysForTeam())
     return "this token was not created with --settings";
   return principal.isLimitedToServices() ? refusalOfServices(principal, demand, inventory)
                                          : std::nullopt;

@@ -40,7 +40,7 @@ void AccessAudit::noteRefusal(const std::string& token, const std::string& reque
   const bool is_due = has_quorum && !std::exchange(refusals.is_recorded, true);
   lock.unlock();
 
-  const std::string what = printable(request, kLongestAuditText);
+  const std::string what = printable(ops::withoutTypedArguments(request), kLongestAuditText);
   const std::string reason = printable(why, kLongestAuditText);
   if (is_logged) cluster_.log(fmt::format("api: refused token {}: {}: {}", token, what, reason));
   if (!is_due) return;

@@ -65,6 +65,7 @@ Answer startOperation(const Call& call, ActionRequest request) {
                         text = request.command.text()](const std::string& why) {
     audit.noteRefusal(token, text, why);
   };
+  request.command.services = call.demand.services;
   request.command.reader = std::make_shared<Principal>(call.principal);
   request.command.authorize = [&api = call.api, secret = call.secret,
                                demand = call.demand](const Inventory& inventory) -> Result<void> {

@@ -20,8 +20,9 @@ struct Principal {
   ops::TokenLimits limits{};
 
   bool isLimitedToServices() const {
-    return role == ops::TokenRole::kDeploy || !limits.services.empty();
+    return role == ops::TokenRole::kDeploy || !limits.services.empty() || !limits.team.empty();
   }
+  bool deploysForTeam() const { return role == ops::TokenRole::kDeploy && !limits.team.empty(); }
   // Whether its rollback may bring back a privilege, such as `user: root`.
   bool mayRestorePrivilege() const {
     return limits.allow_privileged || (role == ops::TokenRole::kOperate && !isLimitedToServices());

@@ -6,11 +6,17 @@ namespace cctl::serve {
 
 std::string CommandCall::text() const {
   std::vector<std::string> all = {"clusterctl"};
-  for (const auto* part : {&words, &operands, &options})
-    all.insert(all.end(), part->begin(), part->end());
+  // The command of `run` comes last, where ops::withoutTypedArguments() finds it.
+  const bool has_command = !words.empty() && words.front() == "run" && !operands.empty();
+  const auto command = has_command ? operands.begin() + 1 : operands.end();
+  all.append_range(words);
+  all.insert(all.end(), operands.begin(), command);
+  all.append_range(options);
   if (dry_run) all.emplace_back("--dry-run");
   if (!limit.empty()) all.push_back("--limit=" + limit);
   if (!lock_wait.empty()) all.push_back("--lock-wait=" + lock_wait);
+  if (has_command) all.emplace_back("--");
+  all.insert(all.end(), command, operands.end());
   return ssh::shellJoin(all);
 }
 

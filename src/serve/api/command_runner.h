@@ -15,6 +15,10 @@ namespace cctl::ops {
 struct ReleaseSource;
 }
 
+namespace cctl {
+struct TeamFiles;
+}
+
 namespace cctl::serve {
 
 struct Principal;
@@ -46,11 +50,14 @@ struct CommandCall {
   std::string ci_job{};
   std::shared_ptr<const ops::ReleaseSource> release{};  // for a dry run, in place of the store's
   std::string checkout{};                               // the client's header kCheckoutHeader
-  std::string settings{};                               // see ops::encodeJobSettings(); empty: none
+  std::string settings{};  // of a CI job or a team, as JSON; empty: none
   // Checks the token again, for a command that may have waited for its lock.
   std::function<Result<void>(const Inventory&)> authorize{};
   std::function<std::string()> interrupted_by{};  // the token, or ""
   std::shared_ptr<const Principal> reader{};      // of its advice and its output
+  std::vector<std::string> services{};            // that the token was authorized for
+  std::shared_ptr<const TeamFiles>
+      team_files{};  // a team's `settings`, once a master has read them
 
   std::string text() const;  // as an operator would type it
 };

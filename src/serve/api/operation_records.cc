@@ -125,4 +125,18 @@ Result<void> cancelRecordedOperation(registry::Registers& registers, const std::
   return {};
 }
 
+Result<size_t> cancelOperationsOf(registry::Registers& registers, const std::string& token) {
+  CCTL_TRY(const registry::RegisterValues all, registers.readAll({.prefixes = {"operations/"}}));
+  size_t count = 0;
+  for (const auto& [key, stored] : all) {
+    CCTL_TRY(const OperationRecords records, decodeOperationRecords(stored.value));
+    for (const OperationRecord& one : records) {
+      if (one.has_ended || Json::parse(one.operation.text).value("by", "") != token) continue;
+      CCTL_CHECK(cancelRecordedOperation(registers, one.id, ""));
+      ++count;
+    }
+  }
+  return count;
+}
+
 }  // namespace cctl::serve

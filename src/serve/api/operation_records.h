@@ -34,5 +34,8 @@ JsonText shortenedOperation(Json operation);
                                                           const std::string& id);
 [[nodiscard]] Result<void> cancelRecordedOperation(registry::Registers& registers,
                                                    const std::string& id, const std::string& token);
+// Asks their masters to interrupt the running operations of a token. Returns how many there are.
+[[nodiscard]] Result<size_t> cancelOperationsOf(registry::Registers& registers,
+                                                const std::string& token);
 
 }  // namespace cctl::serve

@@ -7,6 +7,7 @@
 #include "base/text.h"
 #include "ops/state/audit.h"
 #include "serve/api/action_basis.h"
+#include "serve/api/authenticator.h"
 #include "serve/api/handlers.h"
 #include "serve/api/repeater.h"
 #include "serve/api/waivers.h"
@@ -17,6 +18,7 @@ namespace {
 using ops::kEventKindNames;
 
 constexpr Millis kRecordPollInterval{500};
+constexpr std::ptrdiff_t kMostRunningOfTeam = 4;  // so that no team takes all of kMostRunning
 
 // A reader puts the subject in front, and the error of a host names that host already.
 std::string textWithoutSubject(const ops::OpEvent& event) {
@@ -38,6 +40,10 @@ Json runningJson(const std::string& id, const ActionRequest& request, WallTime b
           {"ended", nullptr},
           {"exit", nullptr},
           {"error", nullptr}};
+}
+
+std::string teamOfRequest(const ActionRequest& request) {
+  return request.command.reader ? request.command.reader->limits.team : "";
 }
 
 // Equal for equal keys: on all masters if the request is exclusive, and otherwise on this one.
@@ -293,6 +299,13 @@ Result<std::optional<std::string>> Operations::start(ActionRequest request) {
     earlier = own->request().command.text();
   } else if (all_.size() - ended >= kMostRunning) {
     return std::nullopt;
+  } else if (const std::string team = teamOfRequest(request);
+             !team.empty() && std::ranges::count_if(all_, [&](const auto& one) {
+                                return !one->hasEnded() && teamOfRequest(one->request()) == team;
+                              }) >= kMostRunningOfTeam) {
+    return fail(Code::kRefused,
+                "nothing was changed: the team {} is running {} commands already; wait for one",
+                team, kMostRunningOfTeam);
   } else if (request.is_exclusive) {
     CCTL_TRY(earlier, claimOperation(cluster_.registers(), id, owner_, request));
   }

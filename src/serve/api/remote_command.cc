@@ -41,6 +41,7 @@ Result<std::vector<Target>> targetsOfOperands(const CommandRow& row,
     operands.pop_back();
   }
   if (row.remote == RemoteOperands::kServiceAndCount && operands.size() == 2) operands.pop_back();
+  if (row.remote == RemoteOperands::kServiceAndCommand && !operands.empty()) operands.resize(1);
   if (row.remote == RemoteOperands::kSignalAndTargets && !operands.empty())
     operands.erase(operands.begin());
   else if (row.remote != RemoteOperands::kTargets &&
@@ -90,8 +91,9 @@ Result<CommandReach> checkRemoteCommand(const CommandCall& call) {
   for (const std::string& option : call.options) {
     CCTL_TRY(keys.emplace_back(), keyOfRemoteOption(*row, option));
   }
+  const bool takes_settings = row->name == "deploy" || row->name == "plan" || row->name == "apply";
   if (!call.settings.empty() &&
-      (row->name != "deploy" || std::ranges::count(call.options, "--version-only") > 0))
+      (!takes_settings || std::ranges::count(call.options, "--version-only") > 0))
     return fail(Code::kUsage, "only a deploy without --version-only takes settings");
   if (call.text().size() > kLongestRemoteCommand)
     return fail(Code::kUsage, "the command is longer than {} bytes", kLongestRemoteCommand);

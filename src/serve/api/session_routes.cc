@@ -23,6 +23,7 @@ Json sessionJson(const Call& call, const Principal& principal) {
           {"role", ops::tokenRoleName(principal.role)},
           {"services", principal.limits.services},
           {"settings", principal.limits.settings},
+          {"team", principal.limits.team},
           {"cluster", call.api.cluster.model().inventory()->cluster}};
 }
 

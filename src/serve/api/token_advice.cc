@@ -33,7 +33,9 @@ void fitStepsToToken(const Principal& principal, AdviceReader reader, const Inve
     for (NextStep& step : problem.next) {
       std::optional<Demand> demand = demandOfStep(step);
       if (!demand && reader == AdviceReader::kApi && !step.path.empty()) demand.emplace();
-      if (!demand)
+      const bool is_for_teams =
+          demand && demand->row != nullptr && demand->row->role == LeastRole::kTeam;
+      if (!demand || (is_for_teams && refusalOfDemand(principal, *demand, inventory)))
         step.needs = "SSH access";
       else if (refusalOfDemand(principal, *demand, inventory))
         step.needs = "a token of the role operate";

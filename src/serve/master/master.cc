@@ -6,6 +6,7 @@
 #include "serve/master/leader_answers.h"
 #include "serve/master/service_monitor.h"
 #include "serve/master/settings_monitor.h"
+#include "serve/master/team_monitor.h"
 
 namespace cctl::serve {
 namespace {
@@ -44,7 +45,10 @@ class RunningMaster final : public Master, private SessionListener {
   }
 
   void setInventory(std::shared_ptr<const Inventory> inventory) override {
-    model_.setInventory(inventory);
+    teams_.setInventory(inventory, [&] { configure(inventory); });
+  }
+
+  void configure(const std::shared_ptr<const Inventory>& inventory) {
     model_.updateMaster([&](MasterView& master) {
       master.inventory_problem.clear();
       master.registry_members = inventory->registry_hosts;
@@ -54,7 +58,6 @@ class RunningMaster final : public Master, private SessionListener {
     registers_.setInventory(inventory);
     watch_.setInventory(*inventory);
     settings_.suspect(inventory->host_order);
-    sessions_.setInventory(std::move(inventory));
   }
 
   void resign() override {
@@ -83,6 +86,7 @@ class RunningMaster final : public Master, private SessionListener {
     hosts_.tick();
     witnesses_.tick();
     ingress_.tick();
+    teams_.tick();
     budget_.refill();
     if (is_loaded_ || !services_.hasReadAll()) return true;
     const auto snapshot = model_.snapshot();
@@ -204,6 +208,7 @@ class RunningMaster final : public Master, private SessionListener {
   ServiceMonitor services_{context_, repairs_};
   IngressMonitor ingress_{context_};
   SettingsMonitor settings_{context_};
+  TeamMonitor teams_{context_};
   RegistryWatch watch_{
       [this](const ServiceName& service) { services_.revisit(service, Millis(0)); },
       [this] { refresh(); }};

@@ -27,8 +27,9 @@ class BorrowedHosts final : public ops::HostPool {
   bool isNews(const HostName& host) override;
 
   const Inventory& inventory() const override { return *inventory_; }
-  void renewInventory() override {
-    earlier_inventories_.insert(std::exchange(inventory_, sessions_.inventory()));
+  void renewInventory() override { useInventory(sessions_.inventory()); }
+  void useInventory(const std::shared_ptr<const Inventory>& inventory) override {
+    earlier_inventories_.insert(std::exchange(inventory_, inventory));
   }
   ops::EventSink& events() override { return events_; }
   const CancelToken* cancel() const override { return cancel_; }
