@@ -1,9 +1,10 @@
-// The encoding of model/core/container.h. Included by .cc files only.
+// The encoding of model/core/container.h and sandbox.h. Included by .cc files only.
 #pragma once
 
 #include <array>
 
 #include "model/core/container.h"
+#include "model/core/sandbox.h"
 #include "protocol/define.h"
 
 namespace cctl {
@@ -12,6 +13,12 @@ inline auto enumNames(Outbound) {
   using Name = std::pair<Outbound, std::string_view>;
   return std::array{Name{Outbound::kDefault, "default"}, Name{Outbound::kNat, "nat"},
                     Name{Outbound::kPasta, "pasta"}};
+}
+
+inline auto enumNames(Sandbox) {
+  using Name = std::pair<Sandbox, std::string_view>;
+  return std::array{Name{Sandbox::kOff, "off"}, Name{Sandbox::kBasic, "basic"},
+                    Name{Sandbox::kStrict, "strict"}};
 }
 
 CCTL_DESCRIBE(HostMount) {

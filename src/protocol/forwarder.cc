@@ -24,6 +24,7 @@ CCTL_DESCRIBE(GreetingMessage) {
 CCTL_DESCRIBE(UseMessage) {
   v("service", m.service), v("target", m.target), v("connections", m.connections);
 }
+CCTL_DESCRIBE(ShortageMessage) { v("service", m.service), v("held", m.held), v("most", m.most); }
 CCTL_DESCRIBE(LinkCounts) {
   v("local_port", m.local_port), v("open", m.open), v("waiting", m.waiting), v("failed", m.failed);
   v.maybe("connected", m.connected), v.maybe("crossed", m.crossed);
@@ -45,5 +46,6 @@ CCTL_DEFINE_REQUEST(GreetingMessage, "greeting", kNone)
 CCTL_DEFINE_REQUEST(ReportMessage, "report", kNone)
 CCTL_DEFINE_REQUEST(SuspectMessage, "suspect", kNone)
 CCTL_DEFINE_REQUEST(UseMessage, "use", kNone)
+CCTL_DEFINE_REQUEST(ShortageMessage, "shortage", kNone)
 
 }  // namespace cctl::protocol

@@ -81,6 +81,13 @@ struct UseMessage {
   uint64_t connections = 0;
 };
 
+// The forwarder has refused a connection, because it has as many as it can hold.
+struct ShortageMessage {
+  std::string service;  // that has the most
+  uint64_t held = 0;    // by that service
+  uint64_t most = 0;
+};
+
 struct LinkCounts {
   int local_port = 0;
   int open = 0;
@@ -113,5 +120,6 @@ CCTL_DECLARE_REQUEST(GreetingMessage);
 CCTL_DECLARE_REQUEST(ReportMessage);
 CCTL_DECLARE_REQUEST(SuspectMessage);
 CCTL_DECLARE_REQUEST(UseMessage);
+CCTL_DECLARE_REQUEST(ShortageMessage);
 
 }  // namespace cctl::protocol

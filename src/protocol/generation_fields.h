@@ -83,6 +83,11 @@ inline constexpr std::array kFields{
   row<&Spec::read_at_start>     (kUpdate,     "on_change"),                 // a default of on_change
   row<&Spec::internal_ports>    (kUpdate,     "who may connect to its ports"),
   row<&Spec::container>         (kNewProcess, "container settings"),        // volumes, mounts, init, …
+  row<&Spec::sandbox>           (kNewProcess, "sandbox"),                   // sandbox
+  row<&Spec::openings>          (kNewProcess, "sandbox"),                   // mounts, setuid
+  row<&Spec::has_home>          (kNewProcess, "home directory"),            // a default of user: auto
+  row<&Spec::confined>          (kNewProcess, "a team's bounds"),           // `teams` in cluster.yaml
+  row<&Spec::certificates>      (kUpdate,     kUnnamed),                    // secrets
   row<&Spec::backup>            (kUpdate,     kInDetail, kRendered),        // backup.*
   row<&Spec::overlaps>          (kNothing,    kUnnamed),                    // upgrade.order
   row<&Spec::spec_digest>       (kNothing,    kUnnamed, kSource),

@@ -11,10 +11,12 @@
 #include <vector>
 
 #include "model/core/container.h"
+#include "model/core/sandbox.h"
 #include "model/core/scheduling.h"
 #include "protocol/backup_state.h"
 #include "protocol/links.h"
 #include "protocol/messages.h"
+#include "protocol/secret_certificate.h"
 
 namespace cctl::protocol {
 
@@ -166,6 +168,13 @@ struct GenerationSpec {
   std::optional<TimedCommand> pre_stop{};           // see protocol/pre_stop.h
   std::map<std::string, std::string> link_zones{};  // by the link's name; see Link::zone
   int job_retries = 0;                              // further attempts of a failed run
+  Sandbox sandbox = Sandbox::kOff;
+  SandboxOpenings openings{};
+  bool has_home = false;  // HOME and TMPDIR are those of model/core/account_paths.h
+  // Of a team's service: all its commands get no_new_privs and its limits on memory and CPU, and
+  // it cannot exceed the shim's bounds on processes and on the time for a start or a stop.
+  bool confined = false;
+  std::vector<SecretCertificate> certificates{};
   // Only in a reply: the `needs` with which its process started, if they have changed since.
   std::optional<std::vector<std::string>> needs_at_start{};
 

@@ -8,7 +8,7 @@ namespace cctl::protocol {
 
 CCTL_DESCRIBE(HostFaults) {
   v.maybe("outages", m.outages), v.maybe("stale_views", m.stale_views);
-  v.maybe("new_machine", m.is_new_machine);
+  v.maybe("new_machine", m.is_new_machine), v.maybe("shortages", m.shortages);
 }
 
 }  // namespace cctl::protocol

@@ -10,6 +10,7 @@ struct HostFaults {
   std::vector<std::string> outages{};      // what programs on the host lack or lose now
   std::vector<std::string> stale_views{};  // why each cannot be brought up to date
   bool is_new_machine = false;             // its machine ID is not the one that bootstrap has seen
+  std::vector<std::string> shortages{};    // the shim has lately refused connections
   bool operator==(const HostFaults&) const = default;
 };
 

@@ -12,6 +12,7 @@
 #include "protocol/host_faults.h"
 #include "protocol/links.h"
 #include "protocol/messages.h"
+#include "protocol/secret_certificate.h"
 
 namespace cctl::protocol {
 
@@ -285,6 +286,8 @@ struct InstanceStatus {
   bool has_pre_stop = false;
   Millis start_took{
       0};  // until its process was ready; 0: not known, or it has extended its timeout
+  std::optional<WallTime> killed_for_memory{};  // when the kernel last ended one of its processes
+  std::vector<SecretCertificate> certificates{};
 
   bool isPrimary() const { return member && member->is_primary; }
   bool hasLapsed() const { return failsRepeatedCheck() || (member && !member->lapse.empty()); }

@@ -112,6 +112,7 @@ CCTL_DESCRIBE(HelloReply) {
   v.maybe("chose_ipv4", m.chose_ipv4), v.maybe("default_user", m.default_user);
   v.maybe("root_aliases", m.root_aliases), v.maybe("closed_dir", m.closed_dir);
   v.maybe("cluster_release", m.cluster_release);
+  v.maybe("basic_problem", m.basic_problem), v.maybe("strict_problem", m.strict_problem);
 }
 CCTL_DESCRIBE(ReleaseFile) {
   v("path", m.path), v.maybe("sha256", m.sha256), v.maybe("size", m.size);
@@ -186,6 +187,9 @@ CCTL_DESCRIBE(Link) {
   v.maybe("fails_if_stopped", m.fails_if_stopped), v.maybe("follows_primary", m.follows_primary);
   v.maybe("zone", m.zone);
 }
+CCTL_DESCRIBE(SecretCertificate) {
+  v("secret", m.secret), v("not_before", m.not_before), v("not_after", m.not_after);
+}
 CCTL_DESCRIBE(GenerationSpec) {
   v("service", m.service), v("index", m.index), v("generation", m.generation);
   v("version", m.version), v("release_digest", m.release_digest), v("spec_digest", m.spec_digest);
@@ -215,6 +219,9 @@ CCTL_DESCRIBE(GenerationSpec) {
   v.maybe("internal_ports", m.internal_ports), v.maybe("needs_at_start", m.needs_at_start);
   v.maybe("nice", m.scheduling.nice), v.maybe("cpus", m.scheduling.cpus);
   v.maybe("oom_score", m.scheduling.oom_score), v.maybe("pre_stop", m.pre_stop);
+  v.maybe("sandbox", m.sandbox), v.maybe("mounts", m.openings.mounts);
+  v.maybe("setuid", m.openings.setuid), v.maybe("has_home", m.has_home);
+  v.maybe("confined", m.confined), v.maybe("certificates", m.certificates);
 }
 CCTL_DESCRIBE(PortWish) {
   v("name", m.name), v.maybe("fixed", m.fixed), v.maybe("socket", m.socket), v.maybe("udp", m.udp);
@@ -322,7 +329,8 @@ CCTL_DESCRIBE(InstanceStatus) {
   v.maybe("member", m.member), v.maybe("layer_databases", m.layer_databases);
   v.maybe("failing_check", m.failing_check), v.maybe("restart_turn", m.restart_turn);
   v.maybe("backup_turn", m.backup_turn), v.maybe("has_pre_stop", m.has_pre_stop);
-  v.maybe("start_took", m.start_took);
+  v.maybe("start_took", m.start_took), v.maybe("killed_for_memory", m.killed_for_memory);
+  v.maybe("certificates", m.certificates);
 }
 CCTL_DESCRIBE(LinkStatus) {
   v("service", m.service), v("name", m.name), v("target", m.target), v("local_port", m.local_port);

@@ -45,8 +45,10 @@ struct HelloReply {
   std::string cluster_release{};  // see cluster_facts.h; empty: it has not been told
   std::string default_user{};     // of a generation without `user`; empty: `user`
   std::vector<std::string> root_aliases{};  // further accounts with the UID 0
-  std::string closed_dir{};     // `root`, or a directory above it, that other users cannot enter
-  bool is_new_machine = false;  // as in HostFaults
+  std::string closed_dir{};      // `root`, or a directory above it, that other users cannot enter
+  bool is_new_machine = false;   // as in HostFaults
+  std::string basic_problem{};   // why this host does without `sandbox: basic`
+  std::string strict_problem{};  // why it refuses `sandbox: strict`
 };
 
 struct ShutdownRequest {

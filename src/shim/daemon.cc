@@ -22,12 +22,14 @@
 #include "shim/install/identity.h"
 #include "shim/install/root_lock.h"
 #include "shim/os/default_user.h"
+#include "shim/os/disk_reserve.h"
 #include "shim/os/proc.h"
 #include "shim/os/spawn.h"
 #include "shim/persist/lost_state.h"
 #include "shim/persist/permissions.h"
 #include "shim/prepare/reinstalled.h"
 #include "shim/records/client_sources.h"
+#include "shim/storage/account_dirs.h"
 #include "shim/supervise/crash_files.h"
 
 namespace cctl::shim {
@@ -120,6 +122,7 @@ Daemon::Daemon(std::string root, Identity identity, Inherited inherited, std::st
               [this](int pid, const auto& said) { supervisor_.onNotification(pid, said); }),
       listeners_(loop_, [this](bool stands, const std::string& text) { onSocket(stands, text); }) {
   host_.socket_problems = [this] { return listeners_.problems(); };
+  host_.naming_shortage = [this] { return naming_.shortage(); };
   host_.names_revision = [this] { return names_.highestRevision(); };
   host_.watchers_of = [this](const std::string& service) { return naming_.watchersOf(service); };
   host_.lookups_of = [this](const std::string& service) { return naming_.lookupsOf(service); };
@@ -145,6 +148,7 @@ Result<std::unique_ptr<Daemon>> Daemon::open(const std::string& root, SharedFds 
   ::umask(022);
   fillStandardFiles();
   CCTL_TRY(Identity identity, loadIdentity(root));
+  drawOnReserve(root, RoomFor::kRelief);
   setDefaultUser(identity.default_user);
   // kError, because only exit status 1 tells the anchor not to start another supervisor.
   if (const auto known = checkStateFormat(paths::stateFile(root)); !known)
@@ -182,6 +186,10 @@ Result<Daemon::Inherited> Daemon::openInherited(SharedFds fds, int anchor) {
 // Both its syncs and its snapshots happen beside the loop.
 Ops::Acceptor Daemon::openAcceptor() {
   registry::LogIo io = registry::LogIo::blocking();
+  io.append = [this, append = io.append](int fd, std::string_view bytes) {
+    drawOnReserveFor(host_.root, fd, bytes.size());
+    return append(fd, bytes);
+  };
   io.sync = [this](int fd, const std::function<void(int)>& done) {
     Fd copy(::fcntl(fd, F_DUPFD_CLOEXEC, 3));
     if (!copy) return done(::fdatasync(fd) == 0 ? 0 : errno);
@@ -211,6 +219,7 @@ void Daemon::keepRoom() {
   constexpr Millis kCheckRoomEvery{30'000};
   room_check_ = loop_.after(kCheckRoomEvery, [this] {
     removeCoresForRoom(host_.root);
+    refillReserve(host_.root);
     keepRoom();
   });
 }
@@ -264,6 +273,7 @@ Result<void> Daemon::start() {
   ops_.links().resume();
   ops_.ingress().followInstances();
   recreateAutoAccounts(host_.root);
+  emptyPrivateDirsAfterBoot(host_.root, remover_);
   supervisor_.resume();
   ops_.restores().undoInterrupted();
   // What it found and began is known to the next supervisor before any of it ends.
@@ -272,6 +282,7 @@ Result<void> Daemon::start() {
   auto reachable =
       listeners_.add(paths::controlSocket(host_.root), [this] { return listenToControl(); });
   (void)listeners_.add(paths::namingSocket(host_.root), [this] { return listenToReaders(); });
+  refillReserve(host_.root);
   return reachable;
 }
 

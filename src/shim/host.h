@@ -60,6 +60,7 @@ struct Host {
   std::function<uint64_t()> names_revision = {};
   // The shim's own sockets that could not be bound.
   std::function<std::vector<std::string>()> socket_problems = {};
+  std::function<std::string()> naming_shortage = {};  // see NamingServer
   std::function<std::vector<protocol::BlockedEndpoint>(const std::string& service)> blocked = {};
   // A container is about to start.
   std::function<void()> on_container = {};

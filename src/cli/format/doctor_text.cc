@@ -131,6 +131,8 @@ FindingText findingText(const Inventory& inventory, const Finding& finding) {
                                    "{}-{}: these may take a service's port while it restarts",
                                    inventory.ports.first, inventory.ports.last, finding.amount,
                                    finding.limit)};
+    case Trouble::kNoSandbox:
+      return {"sandbox", fmt::format("cannot give {} a sandbox: {}", names, detail)};
     case Trouble::kLimitsIgnored:
       return {"limits",
               fmt::format("limits on memory and CPU of {} cannot be applied: {}", names, detail)};

@@ -43,7 +43,7 @@ DefaultValues valuesOf(Defaults defaults) {
           .repeats_readiness = true,
           .partly_written_liveness = {},
           .saving_grace = std::chrono::minutes(5),
-          .lets_any_files_be_saved = defaults >= Defaults::kCurrent,
+          .lets_any_files_be_saved = defaults > Defaults::kOf0_12,
           .has_private_logs = true,
           .follows_endpoints = true,
           .guards_ports = true};
@@ -93,6 +93,25 @@ bool isGuardedPort(const Manifest& manifest, const Port& port) {
   return valuesOf(manifest.defaults).guards_ports && manifest.hasPrivateNetwork() &&
          !port.is_public &&
          scopeOfPort(*manifest.container, port.name) == PortScope::kPublishedAddress;
+}
+
+bool hasOwnHome(const Manifest& manifest) {
+  return manifest.defaults >= Defaults::kCurrent && manifest.hasAutoAccount() &&
+         !isBuiltIn(manifest.service);
+}
+
+bool hasDefaultSandbox(const Manifest& manifest) {
+  return hasOwnHome(manifest) && !manifest.sandbox && manifest.openings == SandboxOpenings();
+}
+
+Sandbox sandboxOf(const Manifest& manifest) {
+  const bool is_implied = hasOwnHome(manifest) || manifest.openings != SandboxOpenings();
+  return manifest.sandbox.value_or(is_implied ? Sandbox::kBasic : Sandbox::kOff);
+}
+
+Manifest withoutSandboxDefaults(Manifest manifest) {
+  manifest.defaults = std::min(manifest.defaults, Defaults::kBeforeSandbox);
+  return manifest;
 }
 
 void applyDefaults(Manifest& manifest) {

@@ -18,6 +18,15 @@ bool isBuiltIn(const ServiceName& service);
 // and links or routes lead to the service.
 bool isGuardedPort(const Manifest& manifest, const Port& port);
 
+// Whether its account gets HOME, TMPDIR and its low ports, on a host that can create accounts.
+bool hasOwnHome(const Manifest& manifest);
+// Whether `basic` applies to its account only because no key says anything else.
+bool hasDefaultSandbox(const Manifest& manifest);
+// The level on a host that can create accounts.
+Sandbox sandboxOf(const Manifest& manifest);
+// The manifest without those defaults. They wait until its processes are replaced anyway.
+Manifest withoutSandboxDefaults(Manifest manifest);
+
 // Call it once all written keys are read.
 void applyDefaults(Manifest& manifest);
 // Fills Manifest::default_on_change, which depends on the templates.

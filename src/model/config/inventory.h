@@ -65,6 +65,8 @@ struct Host {
 
   // `advertise`, else `address` when that is IPv4, else what bootstrap saw (nullopt here).
   std::optional<std::string> publishedAddress() const;
+  // {{host.address}} as far as the inventory says: that, or else the name in `address`.
+  std::string knownAddress() const { return publishedAddress().value_or(address); }
 };
 
 enum class AlertOn { kCrash, kCrashLoop, kUnhealthy, kRefused };

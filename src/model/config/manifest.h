@@ -19,6 +19,7 @@
 #include "model/core/node.h"
 #include "model/core/problem.h"
 #include "model/core/route.h"
+#include "model/core/sandbox.h"
 #include "model/core/scheduling.h"
 
 namespace cctl {
@@ -281,7 +282,12 @@ struct SelectedVars {
 };
 
 // The values that omitted keys have; see defaults.h. Specs store the number.
-enum class Defaults { kUpTo0_11 = 1, kOf0_12 = 2, kCurrent = 3 };
+enum class Defaults {
+  kUpTo0_11 = 1,
+  kOf0_12 = 2,
+  kBeforeSandbox = 3,  // the current ones, for processes that started without a home and a sandbox
+  kCurrent = 4,
+};
 
 struct Manifest {
   ServiceName service;
@@ -329,6 +335,9 @@ struct Manifest {
   std::vector<std::string> shared;        // relative paths; none lies inside another
   std::vector<std::string> capabilities;  // sorted names from model/core/capabilities.h
   std::vector<std::string> tags;          // in the order of the file
+
+  std::optional<Sandbox> sandbox;  // as it is written; see sandboxOf()
+  SandboxOpenings openings;
 
   std::optional<ContainerSettings> container;  // set by `image`
   std::string repository;              // whose tags are the versions; empty for `image: true`

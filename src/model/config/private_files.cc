@@ -9,8 +9,8 @@ std::map<std::string, std::string> privateFilesOf(const Inventory& inventory) {
     const bool is_relative = !source->name.starts_with('/') && !source->name.starts_with("~/");
     const std::string base = is_relative ? inventory.directory + "/" : "";
     if (source->differsByHost())
-      for (const HostName& host : inventory.host_order)
-        files.emplace(base + source->forHost(host.str()).name, key);
+      for (const auto& [name, host] : inventory.hosts)
+        files.emplace(base + source->forHost(name.str(), host.knownAddress()).name, key);
     else
       files.emplace(base + source->name, key);
   };

@@ -16,20 +16,24 @@ std::string SecretSource::text() const {
 }
 
 bool SecretSource::differsByHost() const {
-  const auto has_tag = [](const std::string& text) { return text.contains(kHostTag); };
+  const auto has_tag = [](const std::string& text) {
+    return text.contains(kHostTag) || text.contains(kHostAddressTag);
+  };
   return has_tag(name) || std::ranges::any_of(command, has_tag) ||
          std::ranges::any_of(collections, &SecretSource::differsByHost);
 }
 
-SecretSource SecretSource::forHost(const std::string& host) const {
+SecretSource SecretSource::forHost(const std::string& host, const std::string& address) const {
   const auto fill = [&](std::string& text) {
-    for (size_t at = text.find(kHostTag); at != std::string::npos; at = text.find(kHostTag, at))
-      text.replace(at, kHostTag.size(), host);
+    for (const auto& [tag, value] :
+         {std::pair(kHostTag, host), std::pair(kHostAddressTag, address)})
+      for (size_t at = text.find(tag); at != std::string::npos; at = text.find(tag, at))
+        text.replace(at, tag.size(), value);
   };
   SecretSource own = *this;
   fill(own.name);
   std::ranges::for_each(own.command, fill);
-  for (SecretSource& one : own.collections) one = one.forHost(host);
+  for (SecretSource& one : own.collections) one = one.forHost(host, address);
   return own;
 }
 

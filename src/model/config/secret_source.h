@@ -26,12 +26,13 @@ struct SecretSource {
 
   // "environment variable DB_PASSWORD", "file ~/keys/site.pem" or "command `pass show api`".
   std::string text() const;
-  // Whether it has the tag kHostTag, so that each host has a value of its own.
+  // Whether it has a tag of the host, so that each host has a value of its own.
   bool differsByHost() const;
-  SecretSource forHost(const std::string& host) const;  // with the tag replaced
+  SecretSource forHost(const std::string& host, const std::string& address) const;  // without tags
 };
 
 inline constexpr std::string_view kHostTag = "{{host.name}}";
+inline constexpr std::string_view kHostAddressTag = "{{host.address}}";
 
 // By key: the secret's name, or "NAME@HOST" for one host's value of a secret that differs by host.
 using SecretSources = std::map<std::string, SecretSource>;

@@ -104,14 +104,17 @@ std::string canonicalSpec(const Inventory& inventory, const Manifest& manifest,
 bool isSpecOf(const Inventory& inventory, const Manifest& manifest, const Version& version,
               const std::string& digest) {
   return std::ranges::any_of(
-      std::array{Defaults::kCurrent, Defaults::kOf0_12, Defaults::kUpTo0_11}, [&](Defaults one) {
+      std::array{Defaults::kCurrent, Defaults::kBeforeSandbox, Defaults::kOf0_12,
+                 Defaults::kUpTo0_11},
+      [&](Defaults one) {
         return sha256Hex(specText(inventory, manifest, version, one)) == digest;
       });
 }
 
 std::optional<Spec> specWithOldDefaults(const Inventory& inventory, const Manifest& manifest,
                                         const Version& version, const std::string& digest) {
-  for (const Defaults defaults : {Defaults::kOf0_12, Defaults::kUpTo0_11}) {
+  for (const Defaults defaults :
+       {Defaults::kBeforeSandbox, Defaults::kOf0_12, Defaults::kUpTo0_11}) {
     const std::string text = specText(inventory, manifest, version, defaults);
     if (sha256Hex(text) != digest) continue;
     if (Result<Spec> spec = parseSpec(text)) return std::move(*spec);

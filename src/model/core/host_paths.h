@@ -13,6 +13,7 @@
 //   ROOT/master/                           a master that runs on this host
 //   ROOT/shim/                             the supervisor, its state and its journal
 //   ROOT/registry/                         the names as this host knows them
+//   ROOT/tmp/                              the temporary directories of accounts: account_paths.h
 //   ROOT/run/                              sockets
 //
 // `root` is an absolute path without a trailing slash, with "~" already expanded on the host.
@@ -344,6 +345,7 @@ inline std::string usesDir(std::string_view root) { return join(shimDir(root), "
 inline std::string resticCacheDir(std::string_view root) {
   return join(shimDir(root), "restic-cache");
 }
+inline std::string reserveDir(std::string_view root) { return join(shimDir(root), "reserve"); }
 inline std::string acceptorDir(std::string_view root) { return join(shimDir(root), "acceptor"); }
 // The shim's own messages, for when it cannot write its journal.
 

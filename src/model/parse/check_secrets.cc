@@ -13,7 +13,7 @@ void requireOneValue(const SecretSource& source, const std::string& name, std::s
   if (source.differsByHost())
     problems.add(source.where,
                  fmt::format("secret {} differs by host, but {} needs one value", name, user),
-                 fmt::format("give that a secret whose source has no {}", kHostTag));
+                 "give that a secret whose source has no tag of the host");
 }
 
 void checkTagsIn(const Vars& vars, Problems& problems) {

@@ -51,7 +51,7 @@ class ContainerReader {
     if (const Node* node = find("init")) readInit(*node);
     if (const Node* node = find("read_only"))
       settings_.read_only = readTruth(*node, "read_only", problems_).value_or(false);
-    if (const Node* node = find("setuid"))
+    if (const Node* node = map_.find("setuid"))
       settings_.setuid = readTruth(*node, "setuid", problems_).value_or(false);
     if (const Node* node = find("hostname"))
       settings_.hostname =
@@ -63,7 +63,7 @@ class ContainerReader {
         for (const Node& item : node->items()) readTmpfs(item);
     if (const Node* node = find("entrypoint")) readEntrypoint(*node);
     if (const Node* node = find("volumes")) readVolumes(*node);
-    if (const Node* node = find("mounts"))
+    if (const Node* node = map_.find("mounts"))
       if (readList(*node, "mounts", "[{host: /srv/media, inside: /media}]", problems_))
         for (const Node& item : node->items()) readMount(item);
     if (const Node* config = manifest_.source.find("config"))
@@ -71,7 +71,8 @@ class ContainerReader {
     for (const Port& port : manifest_.ports) readPort(port, *at({"ports", port.name}));
     readAliases();
     if (const Node* node = find("assets")) readAssets(*node);
-    if (image_ == nullptr) return;
+    const Node* sandbox = map_.find("sandbox");
+    if (image_ == nullptr) return readSandbox(sandbox);
 
     refuseHostKeys();
     settings_.has_stop_signal = at({"stop", "signal"}) != nullptr;
@@ -98,6 +99,22 @@ class ContainerReader {
   }
 
   const Node* find(std::string_view key) { return onlyWithImage(map_.find(key), key); }
+
+  // Call it after `mounts` and `setuid` are read. `node` may be null.
+  void readSandbox(const Node* node) {
+    manifest_.openings = {std::move(settings_.mounts), settings_.setuid};
+    if (node == nullptr) return;
+    manifest_.sandbox = readChoice<Sandbox>(
+        *node, "sandbox",
+        {{"basic", Sandbox::kBasic}, {"strict", Sandbox::kStrict}, {"off", Sandbox::kOff}},
+        problems_);
+    if (manifest_.sandbox == Sandbox::kOff && !manifest_.openings.mounts.empty())
+      problems_.add(at({"mounts"})->where(), "mounts cannot be combined with `sandbox: off`",
+                    "remove it: the program sees all paths of the host");
+    if (manifest_.sandbox == Sandbox::kStrict && manifest_.user == "root")
+      problems_.add(node->where(), "sandbox: root could leave a strict sandbox",
+                    "remove `user`, and add `capabilities` for what needs root");
+  }
 
   void readInit(const Node& node) {
     settings_.auto_init = node.text() == "auto";
@@ -214,20 +231,25 @@ class ContainerReader {
   void readMount(const Node& node) {
     MapReader map(node, "service:mounts", problems_);
     HostMount& mount = settings_.mounts.emplace_back();
-    if (const Node* host = map.require("host", "`host: /srv/media`"))
+    const Node* host = map.require("host", "`host: /srv/media`");
+    if (host != nullptr)
       mount.host = readParsed(*host, "mounts.host", parseMountPath, problems_).value_or("");
-    if (const Node* inside = map.require("inside", "`inside: /media`"))
+    if (const Node* inside =
+            image_ != nullptr ? map.require("inside", "`inside: /media`") : map.find("inside"))
       mount.inside = readMountPoint(*inside, "mounts.inside");
+    else if (image_ == nullptr && !mount.host.empty())
+      mount.inside = readMountPoint(*host, "mounts.host");
     if (const Node* flag = map.find("read_only"))
       mount.read_only = readTruth(*flag, "mounts.read_only", problems_).value_or(false);
-    if (const Node* flag = map.find("create"))
+    if (const Node* flag = onlyWithImage(map.find("create"), "mounts.create"))
       mount.create = readTruth(*flag, "mounts.create", problems_).value_or(false);
     map.finish();
     if (mount.create && manifest_.place.hosts.size() != 1)
       problems_.add(
           node.where(), "mounts.create: each host would get a directory of its own",
           "name one host in `place.hosts`, or provide shared storage and remove `create`");
-    if ((mount.host + "/").starts_with("/dev/") || mount.host.ends_with("/docker.sock"))
+    if (image_ != nullptr &&
+        ((mount.host + "/").starts_with("/dev/") || mount.host.ends_with("/docker.sock")))
       problems_.add(node.where(), "mounts: a container gets no devices and no Docker socket",
                     "run this program on the host, without `image`");
   }
@@ -281,6 +303,7 @@ class ContainerReader {
     };
     if (!manifest_.has_release) refuse({"release"}, "remove it: the image is the release");
     refuse({"shared"}, "use `volumes`");
+    refuse({"sandbox"}, "remove it: the container is its sandbox");
     refuse({"stop", "target"}, "remove it: only the container's main process gets the signal");
     for (const char* probe : {"ready", "live"})
       refuse({"health", probe, "notify"}, "use a tcp, http or exec probe");

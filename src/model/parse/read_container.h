@@ -1,4 +1,5 @@
-// The keys of a manifest that concern `image`.
+// The keys of a manifest that say what a program sees of its host: `image` and `sandbox`, and
+// those that depend on them.
 #pragma once
 
 #include "model/config/manifest.h"

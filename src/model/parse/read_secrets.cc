@@ -8,7 +8,7 @@ namespace {
 
 constexpr char kSourceForms[] = "use {env: NAME}, {file: PATH} or {command: [PROGRAM, ARGUMENT]}";
 
-// Spells each tag of the host's name as kHostTag. Other braces stay, because they may be for the
+// Spells each tag of the host without spaces. Other braces stay, because they may be for the
 // command, as in `docker inspect -f {{.Id}}`.
 std::string withHostTags(std::string text, const Location& where, Problems& problems) {
   for (size_t at = text.find("{{"); at != std::string::npos; at = text.find("{{", at + 2)) {
@@ -16,12 +16,12 @@ std::string withHostTags(std::string text, const Location& where, Problems& prob
     if (end == std::string::npos) break;
     std::string tag = text.substr(at, end + 2 - at);
     std::erase(tag, ' ');
-    if (tag == kHostTag)
-      text.replace(at, end + 2 - at, kHostTag);
+    if (tag == kHostTag || tag == kHostAddressTag)
+      text.replace(at, end + 2 - at, tag);
     else if (tag.starts_with("{{host") || tag.starts_with("{{instance") ||
              tag.starts_with("{{vars.") || tag == "{{service}}")
       problems.add(where, fmt::format("the source of a secret cannot use {}", printable(tag)),
-                   fmt::format("its only tag is {}", kHostTag));
+                   fmt::format("its only tags are {} and {}", kHostTag, kHostAddressTag));
   }
   return text;
 }
@@ -57,7 +57,7 @@ std::optional<SecretSource> readSecretSource(const Node& node, const std::string
   if (const Node* env = map.find("env")) {
     const auto name = readText(*env, what + ".env", problems);
     source.name = withHostTags(name.value_or(""), env->where(), problems);
-    if (name && !isEnvironmentName(source.forHost("host").name))
+    if (name && !isEnvironmentName(source.forHost("host", "address").name))
       problems.add(env->where(), what + ".env: not the name of an environment variable",
                    "write the name without '$', such as DB_PASSWORD");
   }

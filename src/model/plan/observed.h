@@ -28,6 +28,7 @@ struct Difference {
   Takes takes = Takes::kNewProcess;
   std::vector<std::string> new_volumes{};  // at paths where its container has no storage yet
   bool changes_user = false;
+  bool gains_sandbox = false;
   // Set if the edit tightens a bound beyond which the shim ends the process.
   std::optional<uint64_t> lower_memory_bound{};
   std::optional<Millis> shorter_start_timeout{};

@@ -209,7 +209,7 @@ R"json({
    "pattern": "^(true|True|TRUE|false|False|FALSE)$"
   },
   "setuid": {
-   "description": "Lets the set-user-ID programs and file capabilities of the `image` take effect, as `sudo` needs. Any user of the container may then become root. Default: `false`.",
+   "description": "Lets set-user-ID programs and file capabilities take effect, as `sudo` needs, in an `image` or under `sandbox: strict`. Any user of a container may then become root. Default: `false`.",
    "type": [
     "boolean",
     "string"
@@ -287,14 +287,13 @@ R"json({
    }
   },
   "mounts": {
-   "description": "Files or directories of the host that the container sees. A move or an export does not include them.",
+   "description": "Files or directories of the host that the container or the `sandbox` shows. A move or an export does not include them.",
    "type": "array",
    "items": {
     "type": "object",
     "additionalProperties": false,
     "required": [
-     "host",
-     "inside"
+     "host"
     ],
     "properties": {
      "host": {
@@ -306,7 +305,7 @@ R"json({
       ]
      },
      "inside": {
-      "description": "The absolute path in the container.",
+      "description": "The absolute path in the container or the sandbox. In a sandbox it must exist, unless it is below `/tmp`, `/var/tmp` or `/dev/shm`. Default: that of `host`; required with `image`.",
       "type": [
        "string",
        "number",
@@ -314,7 +313,7 @@ R"json({
       ]
      },
      "read_only": {
-      "description": "Prevents the container from writing there. Default: `false`.",
+      "description": "Prevents the program from writing there. Without `image`, that needs Linux 5.12. Default: `false`.",
       "type": [
        "boolean",
        "string"
@@ -1526,6 +1525,14 @@ R"json({
     "boolean"
    ]
   },
+  "sandbox": {
+   "description": "What a program without `image` sees of its host. `basic` gives its account its own `/tmp`, `/var/tmp` and `/dev/shm`, and hides other users' processes. `strict` also hides homes and other services, makes the rest read-only, and denies some system calls. Default: `basic` with an account of its own, or with `mounts`; otherwise `off`.",
+   "enum": [
+    "basic",
+    "strict",
+    "off"
+   ]
+  },
   "capabilities": {
    "description": "Linux capabilities that the process keeps when it runs as `user`. Names are those of capabilities(7), with or without `CAP_`.",
    "type": "array",
@@ -1597,7 +1604,7 @@ R"json({
      "pattern": "^(0|[1-9][0-9]*)$"
     },
     "nproc": {
-     "description": "The number of processes of the service's user. Default: inherited from the shim.",
+     "description": "The number of processes and threads of the service's user. Default: inherited from the shim, but at most half of the host's for a plain program.",
      "type": [
       "integer",
       "string"

@@ -162,6 +162,7 @@
 "route.tls.key",
 "route.unavailable_page",
 "run",
+"sandbox",
 "schedule",
 "schedule.cron",
 "schedule.retries",

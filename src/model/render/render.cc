@@ -126,8 +126,7 @@ Object hostObject(const RenderInput& input, const Host* host) {
   if (host != nullptr)
     for (const auto& [name, value] : host->labels) labels[name] = value;
   std::string address = input.host_address;
-  if (address.empty() && host != nullptr)
-    address = host->publishedAddress().value_or(host->address);
+  if (address.empty() && host != nullptr) address = host->knownAddress();
   return {{"name", input.host.str()}, {"address", address}, {"labels", std::move(labels)}};
 }
 
@@ -296,7 +295,7 @@ class Renderer {
 
   std::string renderText(const std::string& text, const Location& where) {
     return renderTemplate(text, where, scope_, problems_,
-                          input_.manifest->defaults < Defaults::kCurrent ? SectionLines::kAsUpTo0_12
+                          input_.manifest->defaults <= Defaults::kOf0_12 ? SectionLines::kAsUpTo0_12
                                                                          : SectionLines::kRemoved);
   }
 

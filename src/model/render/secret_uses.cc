@@ -57,7 +57,8 @@ SecretSources neededSecrets(const Inventory& inventory, const Manifest& manifest
   for (const auto& [name, source] : defined)
     if (source.differsByHost() && named.erase(name) > 0)
       for (const HostName& host : eligibleHosts(inventory, manifest))
-        named[secretKeyOf(name, host.str())] = source.forHost(host.str());
+        named[secretKeyOf(name, host.str())] =
+            source.forHost(host.str(), inventory.hosts.at(host).knownAddress());
   return named;
 }
 

@@ -11,6 +11,7 @@
 #include <memory>
 
 #include "base/base64.h"
+#include "ops/core/certificate_dates.h"
 
 namespace cctl::ops {
 namespace {
@@ -69,12 +70,6 @@ Result<std::string> coordinateOf(const EVP_PKEY* key, const char* name) {
   BIGNUM* number = nullptr;
   if (EVP_PKEY_get_bn_param(key, name, &number) != 1) return cryptoError("not a P-256 key");
   return base64Url(fixedWidth(owned(number, BN_free).get()));
-}
-
-Result<WallTime> wallTimeOf(const ASN1_TIME* time) {
-  tm parts{};
-  if (ASN1_TIME_to_tm(time, &parts) != 1) return cryptoError("the certificate has an invalid date");
-  return WallTime(std::chrono::seconds(::timegm(&parts)));
 }
 
 }  // namespace
@@ -220,19 +215,10 @@ Result<CertifiedKey> certifyKey(const std::string& chain, const std::string& key
   SSL_CTX_ctrl(server.get(), SSL_CTRL_GET_CHAIN_CERTS, 0, &issuers);
   certified.has_chain = issuers != nullptr;
   certified.is_self_signed = X509_self_signed(leaf.get(), 0) == 1;
-  CCTL_TRY(certified.not_before, wallTimeOf(X509_get0_notBefore(leaf.get())));
-  CCTL_TRY(certified.not_after, wallTimeOf(X509_get0_notAfter(leaf.get())));
+  CCTL_TRY(const CertificateValidity validity, validityOfCertificate(chain));
+  certified.not_before = validity.not_before;
+  certified.not_after = validity.not_after;
   return certified;
-}
-
-Result<CertificateValidity> validityOfCertificate(const std::string& pem) {
-  const auto in = readerOf(pem);
-  const auto leaf = owned(PEM_read_bio_X509(in.get(), nullptr, noPassphrase, nullptr), X509_free);
-  if (!leaf) return cryptoError("the certificate is not in PEM");
-  CertificateValidity validity;
-  CCTL_TRY(validity.not_before, wallTimeOf(X509_get0_notBefore(leaf.get())));
-  CCTL_TRY(validity.not_after, wallTimeOf(X509_get0_notAfter(leaf.get())));
-  return validity;
 }
 
 }  // namespace cctl::ops

@@ -26,13 +26,6 @@ std::string base64Url(std::string_view bytes);
 [[nodiscard]] Result<std::string> parseHmacKey(std::string text);
 [[nodiscard]] Result<std::string> signHs256(const std::string& key, std::string text);
 
-struct CertificateValidity {
-  WallTime not_before{};
-  WallTime not_after{};
-};
-// Of the first certificate in a PEM text.
-[[nodiscard]] Result<CertificateValidity> validityOfCertificate(const std::string& pem);
-
 struct CertifiedKey {
   std::string pem;  // the chain, then the key
   WallTime not_before{};

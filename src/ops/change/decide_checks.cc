@@ -175,6 +175,46 @@ void shimsCanBecomeUser(Check& c) {
                   c.wanted.service, user, foldNodeSet(unable), login, user));
 }
 
+// Without namespaces, `basic` shows the host as it is, which is not enough for every mount.
+void hostsCanSandbox(Check& c) {
+  const std::vector<HostMount>& mounts = c.manifest().openings.mounts;
+  const bool is_strict = c.manifest().sandbox == Sandbox::kStrict ||
+                         std::ranges::any_of(mounts, &HostMount::read_only);
+  if (!is_strict &&
+      std::ranges::all_of(mounts, [](const HostMount& one) { return one.inside == one.host; }))
+    return;
+  std::map<std::string, std::vector<HostName>> unable;  // by the reason
+  for (const HostConnection* host : c.seen.placement->targets)
+    unable[is_strict ? host->hello.strict_problem : host->hello.basic_problem].push_back(
+        host->name);
+  unable.erase("");
+  for (const auto& [why, hosts] : unable)
+    c.refuse(
+        Code::kBadInput,
+        fmt::format("{}: nothing was changed: {} cannot give it {}: {}; edit that key, or "
+                    "choose other hosts",
+                    c.wanted.service, foldNames(hosts),
+                    c.manifest().sandbox == Sandbox::kStrict ? "`sandbox: strict`" : "its `mounts`",
+                    why));
+}
+
+void linkedPortsStayPrivate(Check& c) {
+  if (!c.wanted.from_checkout || !c.plan.deployed.empty()) return;
+  const auto& targets = c.seen.placement->targets;
+  const auto exposed = std::ranges::find_if(
+      targets, [](const HostConnection* host) { return isPublicAddress(host->published_address); });
+  if (exposed == targets.end()) return;
+  for (const std::string& port : unguardedLinkedPorts(c.inventory(), c.manifest()))
+    c.refuse(
+        Code::kRefused,
+        fmt::format("{0}: nothing was changed: links lead to its port {1}, which anybody could "
+                    "reach at {2}, the public address of {3}. Give the hosts a private "
+                    "`advertise` address, or set `ports.{1}.public: true` if a firewall or "
+                    "the program itself keeps others out, or `local: true` if it listens only "
+                    "on loopback",
+                    c.wanted.service, port, (*exposed)->published_address, (*exposed)->name));
+}
+
 void hostsAreSetUp(Check& c) {
   if (!c.wanted.release) return;
   for (const HostConnection* host : c.seen.placement->targets) {
@@ -443,6 +483,7 @@ constexpr CheckRow kChecks[] = {
     {Known::kPlacement,  Applies::kToSpec,  Severity::kInvalid,  fixedPortsFit},
     {Known::kPlacement,  Applies::kToSpec,  Severity::kInvalid,  canaryKeepsPlacement},
     {Known::kPlacement,  Applies::kToSpec,  Severity::kInvalid,  shimsCanBecomeUser},
+    {Known::kPlacement,  Applies::kToSpec,  Severity::kInvalid,  hostsCanSandbox},
     {Known::kPlan,       Applies::kAlways,  Severity::kRefusal,  dependenciesAreDeployed},
     {Known::kReadiness,  Applies::kToSpec,  Severity::kRefusal,  [](Check& c) { c.require(c.seen.readiness->digest_agrees); }},
     {Known::kReadiness,  Applies::kToSpec,  Severity::kRefusal,  [](Check& c) { c.require(c.seen.readiness->hosts_fit); }},
@@ -454,6 +495,7 @@ constexpr CheckRow kChecks[] = {
     {Known::kPlan,       Applies::kToSpec,  Severity::kRefusal,  buildFitsCluster},
     {Known::kPlan,       Applies::kToSpec,  Severity::kRefusal,  maintenanceIsUndisturbed},
     {Known::kPlan,       Applies::kToSpec,  Severity::kRefusal,  defaultUserCanRun},
+    {Known::kPlan,       Applies::kToSpec,  Severity::kRefusal,  linkedPortsStayPrivate},
     {Known::kPlan,       Applies::kToSpec,  Severity::kRefusal,  processesFitUpdate},
     {Known::kPlan,       Applies::kToSpec,  Severity::kRefusal,  newAddressesAnswer},
     {Known::kPlan,       Applies::kToSpec,  Severity::kWarning,  hostsAreSetUp},

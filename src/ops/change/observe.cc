@@ -34,6 +34,7 @@
 #include "ops/ports/reachability.h"
 #include "ops/queries/past_clients.h"
 #include "ops/rendering/deployed_keys.h"
+#include "ops/rendering/sandbox_arrival.h"
 #include "ops/rendering/unrecorded_version.h"
 #include "ops/serving_checks/peers.h"
 #include "ops/state/read_sets.h"
@@ -196,6 +197,8 @@ Result<SeenPlan> observeRollout(Operation& operation, const Wanted& all,
   if (wanted.from_checkout && !wanted.isMove())
     CCTL_CHECK(checkDoubtfulValues(operation, seen.planned));
   CCTL_CHECK(checkUserIsChosen(operation, wanted, seen.planned));
+  if (wanted.from_checkout && wanted.goal == Goal::kRollOut)
+    CCTL_CHECK(checkSandboxHidesNothing(operation, seen.planned));
   CCTL_TRY(seen.planned.intent.awaiting_restore, findAwaitingRestore(operation, seen.planned));
   CCTL_TRY(const bool awaits_owner, awaitsOwner(operation, known, seen.planned));
   if (awaits_owner) seen.planned.intent.awaiting_restore = intent.instances;

@@ -24,6 +24,7 @@
 #include "ops/plan/unfit_hosts.h"
 #include "ops/rendering/deployed.h"
 #include "ops/rendering/render_context.h"
+#include "ops/rendering/sandbox_arrival.h"
 #include "ops/runs/job_runs.h"
 
 namespace cctl::ops {
@@ -388,6 +389,7 @@ Result<SeenPlacement> observeIntent(Operation& operation, const WantedService& w
   intent.peers = findPeers(wanted, desired, intent);
   CCTL_CHECK(addContext(operation, wanted, desired, intent));
   CCTL_CHECK(leaveOutHostsWithoutSecrets(operation, desired, intent));
+  if (wanted.from_checkout) CCTL_CHECK(postponeSandbox(operation, desired, intent));
   const std::vector<HostConnection*> targets = targetHosts(operation, intent);
   const std::vector<HostConnection*> hosts = connectedOf(operation.fleet, intent.hosts);
   return SeenPlacement{std::move(intent),

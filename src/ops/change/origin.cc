@@ -95,7 +95,7 @@ BundledValues findForeignValues(Operation& operation, const WantedService& wante
   return built;
 }
 
-SpecEdit findSpecEdit(Operation& operation, const Intent& intent, const Desired& desired) {
+static SpecEdit compareSpecs(Operation& operation, const Intent& intent, const Desired& desired) {
   const RunSetting& setting = intent.setting;
   if (intent.isMove() || desired.spec_digest.empty()) return {.is_undoable = !desired.good.empty()};
   std::vector<HostName> hosts = intent.hosts;
@@ -108,6 +108,12 @@ SpecEdit findSpecEdit(Operation& operation, const Intent& intent, const Desired&
           editedSettings(before, after)};
 }
 
+SpecEdit findSpecEdit(Operation& operation, const Intent& intent, const Desired& desired) {
+  SpecEdit edit = compareSpecs(operation, intent, desired);
+  edit.spec = intent.setting.digest();
+  return edit;
+}
+
 bool hasJobEdits(const Operation& operation, const WantedService& wanted, const SpecEdit& edit) {
   return (wanted.from_job || !operation.identity.pipeline.empty()) && !edit.values.empty();
 }
@@ -118,7 +124,7 @@ void recordDeployCommits(Operation& operation, const WantedService& wanted, cons
                         .version = wanted.version.str(),
                         .settings = edit.settings,
                         .procfile = wanted.options.procfile.lines,
-                        .spec = specDigest(*wanted.inventory, wanted.manifest(), wanted.version)};
+                        .spec = edit.spec};
   if (hasJobEdits(operation, wanted, edit)) {
     commits.job_from = desired.version;
     commits.job_edits = digestsOfJobEdits(operation, edit.values);

@@ -23,6 +23,7 @@ struct SpecEdit {
   std::vector<std::string> settings{};  // empty also if no reachable host has that spec
   bool is_undoable = true;              // false: a rollback would keep all that differs
   SettingValues values{};               // of those settings
+  std::string spec{};                   // the digest of the new one
 };
 SpecEdit findSpecEdit(Operation& operation, const Intent& intent, const Desired& desired);
 

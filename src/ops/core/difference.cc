@@ -190,6 +190,7 @@ Difference differenceOf(const GenerationSpec& running, const GenerationSpec& fre
   // A changed secret that no text uses is stored all the same.
   found.takes = found.empty() ? Takes::kNothing : std::max(edit.takes, Takes::kUpdate);
   addTighterBounds(running, fresh, found);
+  found.gains_sandbox = running.sandbox == Sandbox::kOff && fresh.sandbox != Sandbox::kOff;
   found.changes_user = running.user != fresh.user;
   if (running.container && fresh.container)
     found.new_volumes = volumesOverLayer(*running.container, *fresh.container);

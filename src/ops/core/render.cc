@@ -13,6 +13,7 @@
 #include "model/render/links.h"
 #include "model/render/repository.h"
 #include "model/render/secret_uses.h"
+#include "ops/core/certificate_dates.h"
 #include "ops/core/difference.h"
 #include "ops/core/links.h"
 #include "protocol/containers.h"
@@ -113,13 +114,29 @@ void encodeManifest(const Inventory& inventory, const Manifest& manifest,
     spec.application = application.str();
 }
 
-// Without `user`, the program must still be able to bind the ports that its manifest declares.
+// Under a rootless shim, a service without `user` has no account of its own, and so no defaults.
+void encodeSandbox(const Manifest& manifest, protocol::GenerationSpec& spec) {
+  spec.has_home = hasOwnHome(manifest) && !spec.user.empty();
+  if (spec.has_home || !hasDefaultSandbox(manifest)) spec.sandbox = sandboxOf(manifest);
+  spec.openings = manifest.openings;
+}
+
+std::vector<protocol::SecretCertificate> certificatesIn(const SecretValues& secrets) {
+  std::vector<protocol::SecretCertificate> found;
+  for (const auto& [name, value] : secrets)
+    if (value.contains("-----BEGIN CERTIFICATE-----"))
+      if (const auto validity = validityOfCertificate(value))
+        found.push_back({name, validity->not_before, validity->not_after});
+  return found;
+}
+
+// With an account of its own, the program must still be able to bind the ports that its manifest declares.
 void allowLowPorts(const Manifest& manifest, protocol::GenerationSpec& spec) {
   constexpr uint16_t kFirstUnprivileged = 1024;
   const auto binds_low_port = [](const Port& port) {
     return !port.socket && port.fixed && *port.fixed < kFirstUnprivileged;
   };
-  if (!manifest.has_default_user || spec.user.empty() ||
+  if (!(manifest.has_default_user || spec.has_home) || spec.user.empty() ||
       std::ranges::none_of(manifest.ports, binds_low_port))
     return;
   std::set<std::string> all(spec.capabilities.begin(), spec.capabilities.end());
@@ -322,10 +339,13 @@ static Result<OneOffRendering> renderWithHooks(const HostConnection& host,
   for (const ServiceLink& link : input.manifest->links)
     if (!link.prefer.empty())
       spec.link_zones[link.name] = labelOf(*input.inventory, host.name, link.prefer);
+  encodeSandbox(*input.manifest, spec);
   allowLowPorts(*input.manifest, spec);
   if (input.manifest->hasPrivateNetwork() && !spec.ports.empty())
     spec.container->address = host.published_address;
-  spec.private_files = !secretsInFacts(spec.facts).empty();
+  const SecretValues used_secrets = secretsInFacts(spec.facts);
+  spec.private_files = !used_secrets.empty();
+  if (!isBuiltIn(input.manifest->service)) spec.certificates = certificatesIn(used_secrets);
   if (input.manifest->backup && input.context != nullptr) {
     CCTL_TRY(spec.backup, encodeBackup(input, rendered));
   } else if (input.known_backup != nullptr && input.manifest->backup &&
@@ -383,7 +403,7 @@ Result<protocol::GenerationSpec> renderBeside(const HostConnection& host,
   };
   CCTL_TRY(protocol::GenerationSpec fresh, renderGeneration(host, input));
   if (has_running_texts(fresh) || running.version != fresh.version ||
-      input.manifest->defaults < Defaults::kCurrent ||
+      input.manifest->defaults <= Defaults::kOf0_12 ||
       visibleTextOf(fresh) != visibleTextOf(running))
     return fresh;
   Manifest as_before = *input.manifest;

@@ -176,6 +176,10 @@ Remedies forFinding(const Inventory& inventory, const Finding& finding) {
           "there{}, and run `fagenrules --load`",
           inventory.root,
           inventory.root.starts_with('~') ? ", with the home directory for ~" : ""));
+    case Trouble::kNoSandbox:
+      return byHand(
+          "run the shim as root (become: sudo) on a host that allows mount namespaces, or write "
+          "`sandbox: off`");
     case Trouble::kLimitsIgnored:
       return byHand("run the shim as root (become: sudo) under systemd, or remove the limits");
     case Trouble::kLimitTooHigh:

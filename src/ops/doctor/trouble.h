@@ -50,6 +50,7 @@ enum class Trouble {
   kRemoveIpc,         // names: instances; detail: their user
   kSwapped,           // names: one instance; amount: bytes in swap, limit: limits.memory
   kFapolicyd,
+  kNoSandbox,      // names: services that lack it there; detail: why
   kLimitsIgnored,  // names: services with limits on memory or processors; detail: why
   kTooManyFiles,   // names: services; amount: what is asked for, limit: what may be had
   kLimitTooHigh,   // names: services; detail: which; limit: what may be had

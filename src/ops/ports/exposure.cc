@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/url.h"
+#include "model/config/defaults.h"
 #include "model/core/port_scope.h"
 
 namespace cctl::ops {
@@ -32,6 +33,18 @@ bool isInternal(const Inventory& inventory, const Manifest& manifest) {
            return std::ranges::count(other.second.links, manifest.service, &ServiceLink::target) >
                   0;
          });
+}
+
+std::set<std::string> unguardedLinkedPorts(const Inventory& inventory, const Manifest& manifest) {
+  std::set<std::string> names;
+  if (manifest.container || isBuiltIn(manifest.service)) return names;
+  for (const auto& [client, other] : inventory.services)
+    for (const ServiceLink& link : other.links)
+      for (const Port& port : manifest.ports)
+        if (link.target == manifest.service && (link.port.empty() || link.port == port.name) &&
+            !port.udp && !port.is_public && !port.local)
+          names.insert(port.name);
+  return names;
 }
 
 std::vector<std::string> describeExposedPorts(const Manifest& manifest,

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <map>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -14,6 +15,10 @@ namespace cctl::ops {
 
 // Whether a link or a route leads to the service.
 bool isInternal(const Inventory& inventory, const Manifest& manifest);
+
+// The names of a plain program's ports that links lead to, and that are neither `public` nor
+// `local`. Unlike a container's, no filter keeps strangers from them.
+std::set<std::string> unguardedLinkedPorts(const Inventory& inventory, const Manifest& manifest);
 
 struct HostSockets {
   std::vector<std::string> addresses;

@@ -5,6 +5,7 @@
 #include <set>
 
 #include "base/text.h"
+#include "model/config/defaults.h"
 #include "model/config/failure_domains.h"
 #include "model/parse/reader.h"
 #include "model/parse/schema.h"
@@ -239,6 +240,7 @@ class Judge {
     findings_.append_range(findPortOverlaps(exam_.host, inventory_.ports, services_, reply));
     addExposedPorts({exam_.hello.addresses, reply.listeners, reply.guarded_ports});
     judgeLimits(reply);
+    judgeSandboxes();
     findings_.append_range(findDistributionTroubles(exam_.host, services_, reply));
     for (const std::string& problem : reply.problems) addDamage(reply, problem);
   }
@@ -351,6 +353,18 @@ class Judge {
     Finding& finding = add(Trouble::kLimitTooHigh, Level::kWarning, name);
     finding.names = std::move(greedy);
     finding.limit = hard;
+  }
+
+  // A rootless shim gives no service an account of its own, so only a written key counts there.
+  void judgeSandboxes() {
+    const protocol::HelloReply& hello = exam_.hello;
+    auto names = servicesWith([&](const Manifest& one) {
+      if (one.sandbox == Sandbox::kStrict) return !hello.strict_problem.empty();
+      return sandboxOf(one) == Sandbox::kBasic && !hello.basic_problem.empty() &&
+             (hello.uid == 0 || !hasDefaultSandbox(one));
+    });
+    if (!names.empty())
+      add(Trouble::kNoSandbox, Level::kWarning, hello.strict_problem).names = std::move(names);
   }
 
   void judgeLimits(const protocol::DoctorReply& reply) {

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "model/config/defaults.h"
 #include "model/render/secret_uses.h"
 #include "ops/core/difference.h"
 #include "ops/rendering/as_written.h"
@@ -62,7 +63,8 @@ Result<std::vector<std::string>> findUnappliedEdits(Operation& operation, const 
   CCTL_TRY(const Desired desired, readDesired(operation.registers, manifest.service));
   const std::optional<Spec> older = specWithOldDefaults(
       operation.inventory(), manifest, Version(desired.version), desired.spec_digest);
-  if (const auto fresh = renderInPlaceOf(operation, older ? older->manifest : manifest, placed,
+  const Manifest edited = running.has_home ? manifest : withoutSandboxDefaults(manifest);
+  if (const auto fresh = renderInPlaceOf(operation, older ? older->manifest : edited, placed,
                                          running, {}, secretsAtHand(operation, manifest, running)))
     if (const Difference found = differenceOf(running, *fresh);
         !found.empty() && !(older && found.isUpdate()))

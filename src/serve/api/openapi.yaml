@@ -682,7 +682,7 @@ components:
             - enum: [no-quorum, no-leader, brake, failover-paused, inventory, host, disk, registry, service-down, rollout,
                      canary, primary, crowded, instance, crashing, missed-run, difference, certificate, route, data, blocked, errors,
                      backup, backup-gap, old-shim, overcommitted, undelivered, locked-out, failover, registration, expiry, shim, machine,
-                     missing-master]
+                     missing-master, out-of-memory]
             - {type: string, pattern: ^alert/, description: "alert/EVENT, an open alert that no other problem explains"}
         severity: {enum: [critical, warning]}
         service: {type: string, description: Empty if the problem is not about a service}

@@ -2,9 +2,10 @@
 
 #include <algorithm>
 #include <map>
+#include <ranges>
 
 #include "base/file.h"
-#include "ops/acme/keys.h"
+#include "ops/core/certificate_dates.h"
 #include "release/allowed_signers.h"
 #include "transport/ssh_config.h"
 
@@ -121,6 +122,23 @@ ClusterProblems expiryProblems(const std::vector<Expiry>& expiries, WallTime now
          .next = {one.renewal},
          .item = one.name});
   }
+  return problems;
+}
+
+ClusterProblems secretExpiryProblems(const ClusterSummary& summary, const ServiceName& name) {
+  std::map<std::string, Expiry> earliest;  // by secret, whose value may differ by host
+  for (const InstanceRow& row : summary.services.at(name).instances) {
+    if (row.status == nullptr) continue;
+    for (const auto& [secret, begin, end] : row.status->certificates)
+      if (!earliest.contains(secret) || end < earliest.at(secret).at)
+        earliest[secret] = {
+            "secret:" + secret, "the certificate in its secret " + secret, end,
+            noticeFor(begin, end),
+            renewalStep("renew the certificate at the source of " + secret, "apply " + name.str())};
+  }
+  ClusterProblems problems =
+      expiryProblems(std::views::values(earliest) | std::ranges::to<std::vector>(), summary.now);
+  for (ClusterProblem& one : problems) one.service = name.str();
   return problems;
 }
 

@@ -17,6 +17,9 @@ bool isUseWorthRecording(const ops::ApiToken& token, WallTime at);
 // One for each that is due, so that each pages. It is critical once that has expired. Pure.
 ClusterProblems expiryProblems(const std::vector<Expiry>& expiries, WallTime now);
 
+// The same for the certificates in the secrets of a service's instances: one for each secret. Pure.
+ClusterProblems secretExpiryProblems(const ClusterSummary& summary, const ServiceName& name);
+
 // kBadInput if the certificate of `serve.tls` has expired.
 [[nodiscard]] Result<void> checkServeCertificate(const Inventory& inventory, WallTime now);
 

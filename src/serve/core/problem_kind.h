@@ -41,16 +41,46 @@ enum class ProblemKind {
   kDifference,
   kOldShim,
   kOvercommitted,
+  kOutOfMemory,
   kAlert,  // an open one that no other problem explains
 };
 
-inline constexpr auto kProblemKindNames = std::to_array<std::string_view>(
-    {"no-quorum",       "no-leader",  "locked-out",   "missing-master", "undelivered", "brake",
-     "failover-paused", "failover",   "inventory",    "host",           "disk",        "shim",
-     "machine",         "registry",   "service-down", "primary",        "instance",    "data",
-     "crashing",        "crowded",    "blocked",      "registration",   "backup",      "backup-gap",
-     "missed-run",      "rollout",    "canary",       "certificate",    "expiry",      "route",
-     "errors",          "difference", "old-shim",     "overcommitted",  "alert"});
+inline constexpr auto kProblemKindNames = std::to_array<std::string_view>({"no-quorum",
+                                                                           "no-leader",
+                                                                           "locked-out",
+                                                                           "missing-master",
+                                                                           "undelivered",
+                                                                           "brake",
+                                                                           "failover-paused",
+                                                                           "failover",
+                                                                           "inventory",
+                                                                           "host",
+                                                                           "disk",
+                                                                           "shim",
+                                                                           "machine",
+                                                                           "registry",
+                                                                           "service-down",
+                                                                           "primary",
+                                                                           "instance",
+                                                                           "data",
+                                                                           "crashing",
+                                                                           "crowded",
+                                                                           "blocked",
+                                                                           "registration",
+                                                                           "backup",
+                                                                           "backup-gap",
+                                                                           "missed-run",
+                                                                           "rollout",
+                                                                           "canary",
+                                                                           "certificate",
+                                                                           "expiry",
+                                                                           "route",
+                                                                           "errors",
+                                                                           "difference",
+                                                                           "old-shim",
+                                                                           "overcommitted",
+                                                                           "out-of-memory",
+                                                                           "alert"});
 static_assert(kProblemKindNames.size() == static_cast<size_t>(ProblemKind::kAlert) + 1);
 
 }  // namespace cctl::serve

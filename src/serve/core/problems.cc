@@ -181,6 +181,7 @@ void addFaultProblems(const HostView& host, const NextStep& examine, ClusterProb
   const protocol::HostFaults& faults = host.figures.faults;
   std::vector<std::string> texts = faults.outages;
   texts.append_range(faults.stale_views);
+  texts.append_range(faults.shortages);
   if (!texts.empty())
     problems.push_back({.kind = ProblemKind::kShim,
                         .critical = !faults.outages.empty(),

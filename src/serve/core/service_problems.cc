@@ -14,6 +14,7 @@
 #include "ops/state/operator_state.h"
 #include "ops/state/task_run.h"
 #include "serve/core/crowding.h"
+#include "serve/core/expiries.h"
 #include "serve/core/failover_problems.h"
 #include "serve/core/replica_sets.h"
 #include "serve/core/task_problems.h"
@@ -129,6 +130,8 @@ class ServiceProblems {
     addFailedMoves();
     found_.append_range(failoverProblemsOf(summary_, name_));
     addLayerDatabase();
+    for (const InstanceRow& row : service_.instances) addMemoryKill(row);
+    found_.append_range(secretExpiryProblems(summary_, name_));
     if (isMasterService(*summary_.snapshot->inventory, name_)) addLockedOut();
     if (name_.str() == kConsulService) addRefusedRegistrations();
     if (hasLeftInventory() && !desired().isRetired())
@@ -339,6 +342,22 @@ class ServiceProblems {
            .service = name_.str(),
            .next = ops::forLayerDatabase(facts(), ops::linesToKeep(all, facts().manifest))});
     }
+  }
+
+  // An instance that has another problem is being looked at anyway.
+  void addMemoryKill(const InstanceRow& row) {
+    constexpr std::chrono::hours kLasts{1};
+    if (row.condition != Condition::kReady || !row.status->killed_for_memory ||
+        summary_.now > *row.status->killed_for_memory + kLasts ||
+        problemAt(row.index, row.host) != nullptr)
+      return;
+    found_.push_back({.kind = ProblemKind::kOutOfMemory,
+                      .text = "ran out of memory, and the kernel has killed one of its processes",
+                      .host = std::string(row.host),
+                      .service = name_.str(),
+                      .index = row.index,
+                      .since = row.status->killed_for_memory,
+                      .next = {readLogs(row.index)}});
   }
 
   void addFailedProof(const InstanceRow& row, const protocol::BackupProof& proof) {

@@ -13,7 +13,7 @@
 #include <csignal>
 #include "base/file.h"
 #include "base/split.h"
-#include "model/core/host_paths.h"
+#include "model/core/account_paths.h"
 #include "model/core/tmp_dir_path.h"
 #include "protocol/rendered_address.h"
 #include "shim/container/network.h"
@@ -115,6 +115,7 @@ Result<void> replaceInstanceDirs(const std::string& root, const protocol::Genera
     CCTL_CHECK(bindWritable(paths::join("generation", paths::kTmpDirName), tmp));
   CCTL_CHECK(replaceWithEmpty(paths::logDir(root, spec.service, spec.index), "log"));
   CCTL_CHECK(replaceWithEmpty(paths::containersDir(root), paths::containersDir(".")));
+  CCTL_CHECK(replaceWithEmpty(paths::accountsDir(root), "accounts"));
   return replaceWithEmpty(paths::dataDir(root, spec.service, spec.index), "data", spec.shared);
 }
 

@@ -32,6 +32,8 @@ protocol::HostFaults findHostFaults(const Host& host, const Links& links, const 
   protocol::HostFaults faults{.outages = links.problems(),
                               .stale_views = views.problems(),
                               .is_new_machine = isNewMachine(host.root)};
+  faults.shortages = {links.shortage(), host.naming_shortage ? host.naming_shortage() : ""};
+  std::erase(faults.shortages, "");
   if (host.socket_problems) faults.outages.append_range(host.socket_problems());
   if (const auto nat = readNatState(); nat && !nat->problem.empty() && hasNatContainers())
     faults.outages.emplace_back("containers have lost their outbound traffic");

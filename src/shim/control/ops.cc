@@ -31,6 +31,7 @@
 #include "shim/control/release_requests.h"
 #include "shim/control/run_requests.h"
 #include "shim/control/secret_requests.h"
+#include "shim/control/shared_files.h"
 #include "shim/control/streams.h"
 #include "shim/discovery/view_text.h"
 #include "shim/install/boot_check.h"
@@ -42,8 +43,10 @@
 #include "shim/os/addresses.h"
 #include "shim/os/connections.h"
 #include "shim/os/default_user.h"
+#include "shim/os/disk_reserve.h"
 #include "shim/os/ports.h"
 #include "shim/os/proc.h"
+#include "shim/os/sandbox.h"
 #include "shim/os/users.h"
 #include "shim/runs/in_progress.h"
 #include "shim/supervise/guests.h"
@@ -90,6 +93,11 @@ Ops::Ops(Host& host, Supervisor& supervisor, Acceptor& acceptor, Names& names, S
   host.endpoints_for_turns = std::bind_front(&MonitorRequests::endpointsForTurns, &monitor_);
   host.faults = [this] { return findHostFaults(host_, links_, views_); };
   host.state.onTouch([this] { onStateChange(); });
+  router_.beforeChanges([this](std::string_view op) {
+    const bool relieves = op == protocol::opOf<protocol::StopRequest>() ||
+                          op == protocol::opOf<protocol::ForgetRequest>();
+    drawOnReserve(host_.root, relieves ? RoomFor::kRelief : RoomFor::kRoutine);
+  });
   add(&Ops::hello);
   add(&Ops::status);
   add(&Ops::events);
@@ -114,6 +122,7 @@ Ops::Ops(Host& host, Supervisor& supervisor, Acceptor& acceptor, Names& names, S
   addRecordRequests(router_, parts_, records_, links_);
   addClientRequests(router_, parts_);
   addContainerRequests(router_, parts_);
+  addSharedFilesRequest(router_, parts_);
   addSecretRequests(router_, parts_);
   addDataRequests(router_, parts_, workers_);
   addBackupRequests(router_, parts_, restores_, workers_);
@@ -171,6 +180,8 @@ Kept Ops::hello(const HelloRequest& request, const Responder& responder) {
   reply.default_user = host_.identity.default_user;
   reply.root_aliases = rootAliases();
   reply.closed_dir = findClosedDir(host_.root);
+  reply.basic_problem = sandboxProblems().basic;
+  reply.strict_problem = sandboxProblems().strict;
   for (const unsigned uid : loadOperators(host_.root)) reply.operators.push_back(uid);
   reply.now = host_.loop.clock().wall();
   responder.reply(encodeReply(reply));
@@ -245,6 +256,7 @@ Kept Ops::doctor(const DoctorRequest&, const Responder& responder) {
   for (const std::string& problem : hooks_.problems())
     reply.problems.push_back(problem + "; fix it: the hook sends no notifications until then");
   for (const std::string& problem : links_.problems()) reply.problems.push_back(problem);
+  reply.problems.append_range(host_.faults().shortages);
   if (const std::string problem = ingress_.problem(); !problem.empty())
     reply.problems.push_back("ingress: " + problem);
   reply.registry_problem = registryProblem();

@@ -20,6 +20,9 @@ KeptRequest Router::begin(std::string_view payload, const Responder& responder) 
       route->second.effect != protocol::RequestEffect::kNone)
     return reject(responder,
                   {Code::kRefused, upgradeClientText(responder.client(), cluster_release_)});
+  if (route != routes_.end() && route->second.effect == protocol::RequestEffect::kChange &&
+      make_room_)
+    make_room_(route->first);
   if (route != routes_.end()) return route->second.handler(*json, responder);
   responder.error(
       {Code::kBadInput, fmt::format("this shim ({}) knows no such operation", kVersion)});

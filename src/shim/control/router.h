@@ -55,6 +55,12 @@ class Router {
   void setClusterRelease(std::string release) { cluster_release_ = std::move(release); }
   const std::string& clusterRelease() const { return cluster_release_; }
 
+  // `make_room` is called before each request that stops an instance or changes endpoints. Those
+  // must work on a full disk.
+  void beforeChanges(std::function<void(std::string_view op)> make_room) {
+    make_room_ = std::move(make_room);
+  }
+
   KeptRequest begin(std::string_view payload, const Responder& responder);
 
  private:
@@ -64,6 +70,7 @@ class Router {
   };
   std::map<std::string, Route, std::less<>> routes_;
   std::string cluster_release_;
+  std::function<void(std::string_view op)> make_room_;
 };
 
 // Returns a callback that replies with a result.

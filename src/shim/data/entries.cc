@@ -7,9 +7,15 @@
 #include <memory>
 
 #include "base/split.h"
-#include "model/core/host_paths.h"
+#include "model/core/account_paths.h"
 
 namespace cctl::shim {
+
+static bool isEmptyHome(const Fd& dir, std::string_view name) {
+  if (name != paths::kHomeName) return false;
+  const Fd home(::openat(dir.get(), paths::kHomeName, kOpenEntry | O_DIRECTORY));
+  return home && entriesOf(home, "", 1) == std::vector<std::string>();
+}
 
 Result<std::vector<std::string>> entriesOf(const Fd& dir, const std::string& path, size_t limit) {
   const int copy = ::fcntl(dir.get(), F_DUPFD_CLOEXEC, 3);
@@ -22,7 +28,8 @@ Result<std::vector<std::string>> entriesOf(const Fd& dir, const std::string& pat
     if (!entry && errno != 0) return failErrno(errno, path);
     if (!entry) break;
     const std::string_view name = entry->d_name;
-    if (name != "." && name != ".." && !name.starts_with(paths::kOwnEntryPrefix))
+    if (name != "." && name != ".." && !name.starts_with(paths::kOwnEntryPrefix) &&
+        !isEmptyHome(dir, name))
       names.emplace_back(name);
   }
   std::sort(names.begin(), names.end());

@@ -6,6 +6,7 @@
 #include <algorithm>
 
 #include "base/file.h"
+#include "model/core/account_paths.h"
 #include "model/core/lasting_paths.h"
 #include "model/core/utf8.h"
 #include "shim/data/entries.h"
@@ -43,6 +44,14 @@ std::string lastingFileIn(const Fd& dir, const std::string& path, int depth, boo
   const Fd below(::openat(dir.get(), name.c_str(), kOpenEntry | O_DIRECTORY));
   if (!below || depth == kDeepestLastingFile) return name;
   const bool goes_on = path != name;
+  // Programs keep their caches and settings anywhere in a home, but their data only in these two.
+  if (!goes_on && depth == 1 && name == paths::kHomeName && debris == Debris::kIgnored) {
+    for (const char* kept : {".local/share", ".local/state"})
+      if (const auto found = lastingFileIn(below, kept, depth + 1, true, {}, debris);
+          !found.empty())
+        return fmt::format("{}/{}", name, found);
+    return {};
+  }
   const auto entries = goes_on ? std::vector{path.substr(name.size() + 1)} : entriesOf(below, name);
   if (!entries) return name;
   for (const std::string& entry : *entries)

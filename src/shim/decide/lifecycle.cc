@@ -276,11 +276,15 @@ class LifecycleStep {
   }
 
   void handle(const on::ExtendTimeout& extend) {
+    constexpr Millis kLongestOfConfined = std::chrono::hours(1);  // so that its host can be drained
+    const auto left =
+        kLongestOfConfined - std::chrono::duration_cast<Millis>(in_.wall - state_.since);
+    const SteadyTime end = in_.now + (spec_.confined ? std::min(extend.by, left) : extend.by);
     attempt_.is_extended = true;
     if (is(Phase::kStopping) && attempt_.saving)
-      attempt_.saving->extend(in_.now + extend.by);
+      attempt_.saving->extend(end);
     else if (is(Phase::kStarting, Phase::kStopping) && state_.deadline)
-      state_.deadline = std::max<SteadyTime>(*state_.deadline, in_.now + extend.by);
+      state_.deadline = std::max<SteadyTime>(*state_.deadline, end);
   }
 
   void handle(const on::MainNamed& named) {

@@ -18,4 +18,8 @@ protocol::Event lostExitEvent(const GenerationId& id, const std::string& version
 // "exit status 3", "signal 11 (SEGV), core dumped", "ended; its status is not known".
 std::string describeExit(const protocol::ExitReport& report);
 
+// For a start that has failed: names the account or the sandbox, if its last words point to one,
+// and the key that lifts it. Otherwise empty.
+std::string explainDenial(const protocol::GenerationSpec& spec, const protocol::StartReply& reply);
+
 }  // namespace cctl::shim

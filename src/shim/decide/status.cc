@@ -86,6 +86,7 @@ protocol::InstanceStatus statusOf(const Lifecycle& state, const Situation& situa
   if (spec.container) status.bound_address = spec.container->address;
   status.stateful = spec.stateful;
   status.data_of = spec.data_of;
+  status.certificates = spec.certificates;
   status.state = reportedState(state, record);
   status.since = state.since;
   status.last_exit = state.last_exit;

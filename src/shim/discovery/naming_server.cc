@@ -42,11 +42,15 @@ class NamingServer::Client {
     return peer.pid;
   }
 
+  const std::string& name() {
+    if (name_.empty() && server_.name_of_) name_ = server_.name_of_(pid());
+    return name_;
+  }
+
   // Anybody may ask for any name, so only known services count.
   void recordUse(const std::string& service, uint64_t lookups) {
     if (server_.records_ == nullptr || server_.names_.revisionOf(service) == 0) return;
-    if (name_.empty()) name_ = server_.name_of_(pid());
-    server_.records_->addUse(service, protocol::kNamingUse, name_, lookups);
+    server_.records_->addUse(service, protocol::kNamingUse, name(), lookups);
   }
 
  private:
@@ -220,9 +224,14 @@ void NamingServer::onAccept() {
 }
 
 void NamingServer::admit(Fd fd) {
-  if (clients_.size() >= kMaxClients) return;
   const uint64_t id = next_id_++;
   auto client = std::make_shared<Client>(*this, id, std::move(fd));
+  if (isBudgetTight(clients_.size(), kMaxClients)) {
+    std::map<std::string, size_t> held;
+    for (const auto& [known, other] : clients_) ++held[other->name()];
+    if (auto shortage = findShortage(held, client->name(), kMaxClients))
+      return shortage_.note(std::move(*shortage), loop_.now());
+  }
   clients_[id] = client;
   client->open();
 }

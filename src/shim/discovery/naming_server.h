@@ -13,6 +13,7 @@
 #include <string>
 #include <vector>
 
+#include "shim/decide/shared_budget.h"
 #include "shim/discovery/names.h"
 #include "shim/records/recent_lookups.h"
 #include "shim/records/records.h"
@@ -51,6 +52,8 @@ class NamingServer {
   LookupClients lookupsOf(const std::string& service) const {
     return lookups_.clientsOf(service, loop_.now());
   }
+  // Empty unless it has lately been out of connections.
+  std::string shortage() const { return shortage_.describe("the naming socket", loop_.now()); }
 
  private:
   class Client;
@@ -70,6 +73,7 @@ class NamingServer {
   Records* records_ = nullptr;
   std::function<std::string(int pid)> name_of_;
   RecentLookups lookups_;
+  LastShortage shortage_;
   Fd socket_;
   Watch watch_;
   Timer rest_;

@@ -13,8 +13,10 @@
 #include <array>
 #include <cerrno>
 #include <list>
+#include <map>
 #include <memory>
 
+#include "shim/decide/shared_budget.h"
 #include "shim/forward/message_channel.h"
 #include "shim/forward/route.h"
 #include "shim/os/spawn.h"
@@ -74,6 +76,7 @@ class Forwarder {
         runners_watch_(
             loop_.watch(for_runners_.get(), EPOLLIN, [this](uint32_t) { admitRunner(); })) {
     shared_.on_failure = [this](const protocol::TcpAddress& address) { suspect(address); };
+    shared_.shares_with = std::bind_front(&Forwarder::sharesWith, this);
     shared_.on_use = [this] {
       if (!uses_due_.pending()) uses_due_ = loop_.after(kUsesApart, [this] { reportUses(); });
     };
@@ -170,6 +173,19 @@ class Forwarder {
       supervisor_->send(report(*survey));
   }
 
+  bool sharesWith(const std::string& service) {
+    std::map<std::string, size_t> held;
+    for (const auto& [port, route] : routes_) held[route->link().service] += route->connections();
+    for (const auto& route : closed_) held[route->link().service] += route->connections();
+    const auto shortage = findShortage(held, service, shared_.most_connections);
+    if (shortage && supervisor_ && !supervisor_->isCongested() && !shortage_pause_.pending()) {
+      supervisor_->send(
+          protocol::ShortageMessage{shortage->largest_user, shortage->held, shortage->most});
+      shortage_pause_ = loop_.after(kUsesApart, [] {});
+    }
+    return !shortage;
+  }
+
   void suspect(const protocol::TcpAddress& address) {
     if (!supervisor_ || supervisor_->isCongested() || !suspected_.insert(address).second) return;
     if (suspected_.size() == 1)
@@ -230,6 +246,7 @@ class Forwarder {
   std::set<protocol::TcpAddress> suspected_;
   Timer suspicion_ends_;
   Timer uses_due_;
+  Timer shortage_pause_;
   bool supervisor_left_ = false;
   bool retired_ = false;
   Watch control_watch_;

@@ -4,6 +4,7 @@
 
 #include <cerrno>
 
+#include "shim/decide/shared_budget.h"
 #include "shim/forward/tcp_options.h"
 
 namespace cctl::shim {
@@ -73,8 +74,7 @@ bool Route::accept(Listener& listener) {
       return false;
     }
     if (uses_++ == 0 && shared_.on_use) shared_.on_use();
-    if (is_stopped_ || shared_.connections >= shared_.most_connections ||
-        waiting_.size() >= shared_.most_waiting) {
+    if (is_stopped_ || waiting_.size() >= shared_.most_waiting || !hasRoom()) {
       turnAway(client);
       continue;
     }
@@ -115,6 +115,11 @@ void Route::onTunnelEnd(uint64_t id) {
   }
   --shared_.connections;
   open_.erase(tunnel);
+}
+
+bool Route::hasRoom() const {
+  return !isBudgetTight(shared_.connections, shared_.most_connections) ||
+         (shared_.shares_with && shared_.shares_with(link_.service));
 }
 
 void Route::turnAway(const Fd& client) {

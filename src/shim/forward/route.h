@@ -22,6 +22,8 @@ struct RouteResources {
   size_t connections = 0;   // open and waiting
   Balancer::OnFailure on_failure{};
   std::function<void()> on_use{};  // a route has connections to report
+  // Whether a service gets one of the last connections; see decide/shared_budget.h.
+  std::function<bool(const std::string& service)> shares_with{};
 };
 
 class Route {
@@ -44,7 +46,8 @@ class Route {
 
   const protocol::Link& link() const { return link_; }
   const Fd& listener() const { return listener_.socket; }
-  bool hasConnections() const { return !waiting_.empty() || !open_.empty(); }
+  size_t connections() const { return waiting_.size() + open_.size(); }
+  bool hasConnections() const { return connections() > 0; }
   protocol::LinkCounts counts() const;
   // The number of connections since the last call.
   uint64_t takeUses() { return std::exchange(uses_, 0); }
@@ -65,6 +68,7 @@ class Route {
   // Returns whether more connections may be waiting.
   bool accept(Listener& listener);
   void onDialed(uint64_t id, Fd client, ClientOrigin origin, std::optional<Upstream> upstream);
+  bool hasRoom() const;
   void turnAway(const Fd& client);
   void onTunnelEnd(uint64_t id);
   void checkSoon();

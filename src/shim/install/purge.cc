@@ -3,9 +3,11 @@
 #include <unistd.h>
 
 #include <cerrno>
+#include <tuple>
 
 #include "base/file.h"
 #include "model/core/host_paths.h"
+#include "shim/storage/account_dirs.h"
 
 namespace cctl::shim {
 
@@ -19,6 +21,7 @@ Result<void> purgeRoot(const std::string& root) {
     // lost+found belongs to the file system, and only root can open it.
     if (!removed && name != "lost+found") return removed;
   }
+  std::ignore = removeTree(sharedMemoryDirOf(root));  // or else the next boot
   CCTL_CHECK(removeTree(shim_dir));  // last, so that a failed purge can be run again
   if (::rmdir(root.c_str()) == 0) return {};
   const bool remains =

@@ -50,6 +50,9 @@ SpawnRequest requestFor(const Launch& launch, const Streams& streams) {
   request.scheduling = launch.scheduling;
   request.umask = launch.umask;
   request.capabilities = launch.capabilities;
+  request.sandbox = launch.sandbox ? &*launch.sandbox : nullptr;
+  request.no_new_privs = launch.no_new_privs;
+  request.most_processes = launch.most_processes;
   request.tag = launch.tag;
   request.ends_with_shim = rulesOf(launch.purpose).lifetime == Lifetime::kKilled;
   request.hurry = rulesOf(launch.purpose).place == Place::kInstance;
@@ -80,10 +83,8 @@ Result<Launched> Launcher::start(const Launch& launch, const Streams& streams,
   Cgroups::Group group;
   if (launch.cgroup_limits.any()) group = cgroups_->make(launch.cgroup, launch.cgroup_limits);
   CCTL_TRY(const Fd order, makeOrderFile(launch));
-  if (order) {
-    request.socket_fds = {order.get()};
-    group.join.clear();
-  }
+  if (order) request.socket_fds = {order.get()};
+  if (launch.is_holder) group.join.clear();
   for (const Fd& file : group.join) request.cgroup_fds.push_back(file.get());
 
   CCTL_TRY(Spawned process, spawn(request, pid_slot));

@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "base/split.h"
-#include "model/core/host_paths.h"
+#include "model/core/account_paths.h"
 #include "protocol/generation_spec.h"
 #include "shim/decide/guest_rules.h"
 #include "shim/os/proc.h"
@@ -90,6 +90,10 @@ Environment serviceEnvironment(const GenerationSpec& spec, const LaunchFacts& fa
   Environment env = baseEnvironment(facts.user);
   env["PYTHONUNBUFFERED"] = "1";         // or output reaches the log in blocks of 8 KiB
   env["PYTHONDONTWRITEBYTECODE"] = "1";  // it would be written into the release
+  if (spec.has_home) {
+    env["HOME"] = paths::join(usedDataDir(facts.root, spec), paths::kHomeName);
+    env["TMPDIR"] = paths::accountTmpDir(facts.root, facts.user.uid);
+  }
   if (facts.time_zone) env["TZ"] = *facts.time_zone;
   for (const auto& [name, port] : spec.ports) env[portVariable(name)] = std::to_string(port);
   if (spec.ports.size() == 1) env["PORT"] = std::to_string(spec.ports.begin()->second);
@@ -166,6 +170,12 @@ Result<Launch> planLaunch(const GenerationSpec& spec, const Invocation& invocati
   launch.capabilities = facts.capabilities;
   applyLimits(spec, launch);
   applyPurpose(spec, invocation, facts.root, launch);
+  launch.no_new_privs =
+      spec.confined || (spec.sandbox == Sandbox::kStrict && !spec.openings.setuid);
+  if (spec.confined && launch.cgroup.empty()) {
+    launch.cgroup = commandsCgroupOf({spec.service, spec.index});
+    launch.cgroup_limits = {spec.limit_memory, spec.limit_cpu};
+  }
   return launch;
 }
 
@@ -180,10 +190,15 @@ Launch planHolder(const GenerationSpec& spec, const Invocation& invocation, cons
                   const std::string& host) {
   Launch launch;
   launch.purpose = invocation.purpose;
+  launch.is_holder = true;
   addInstanceVariables(spec, root, host, launch.env);
   applyLimits(spec, launch);
   applyPurpose(spec, invocation, root, launch);
   return launch;
+}
+
+std::string commandsCgroupOf(const protocol::InstanceRef& ref) {
+  return fmt::format("{}/{}/commands", ref.service, ref.index);
 }
 
 Environment baseEnvironment(const User& user) {

@@ -29,13 +29,16 @@ struct Launch {
   std::optional<User> user;  // nullopt: the shim's
   uint64_t capabilities = 0;
   Limits limits;
+  std::optional<uint64_t> most_processes;  // of its user; it lowers `limits` and the hard limit
+  std::optional<SandboxPlan> sandbox;
+  bool no_new_privs = false;
   Scheduling scheduling;
   unsigned umask = 022;
   uint64_t tag = 0;
   std::string cgroup;
-  CgroupLimits cgroup_limits;  // without any, it joins no control group
-  // For a holder, which reads it from kOrderFd. Only its container joins the control group.
-  std::string container_order;
+  CgroupLimits cgroup_limits;   // without any, it joins no control group
+  bool is_holder = false;       // only its container joins the control group
+  std::string container_order;  // for a holder, which reads it from kOrderFd
   static constexpr int kOrderFd = 3;
 };
 
@@ -75,6 +78,9 @@ std::string workingDirectory(const protocol::GenerationSpec& spec, const std::st
 // The limits and marks of a container's holder. container_plan.h adds the rest.
 Launch planHolder(const protocol::GenerationSpec& spec, const Invocation& invocation,
                   const std::string& root, const std::string& host);
+
+// Of all commands of a confined instance together; see GenerationSpec::confined.
+std::string commandsCgroupOf(const protocol::InstanceRef& ref);
 
 std::map<std::string, std::string> baseEnvironment(const User& user);
 

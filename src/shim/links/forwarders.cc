@@ -58,6 +58,8 @@ void Forwarders::onMessage(Peer& peer, ChannelMessage message) {
   if (const auto suspect = message.as<protocol::SuspectMessage>())
     callbacks_.on_suspect(suspect->address);
   if (const auto use = message.as<protocol::UseMessage>()) callbacks_.on_use(*use);
+  if (const auto lack = message.as<protocol::ShortageMessage>())
+    shortage_.note({lack->service, lack->held, lack->most}, loop_.now());
   if (auto report = message.as<protocol::ReportMessage>()) onReport(peer, std::move(*report));
 }
 

@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "protocol/forwarder.h"
+#include "shim/decide/shared_budget.h"
 #include "shim/forward/message_channel.h"
 #include "shim/os/child.h"
 
@@ -56,6 +57,8 @@ class Forwarders {
   // `done` is called at once if there is no forwarder, and at the latest after `patience`.
   void survey(std::vector<std::string> to, Millis patience,
               std::function<void(ForwarderSurvey)> done);
+  // Empty unless a forwarder has lately been out of connections.
+  std::string shortage() const { return shortage_.describe("the links", loop_.now()); }
 
  private:
   struct Sent {
@@ -92,6 +95,7 @@ class Forwarders {
   std::list<Child> children_;
   std::map<uint64_t, Survey> surveys_;
   uint64_t next_survey_ = 1;
+  LastShortage shortage_;
 };
 
 }  // namespace cctl::shim

@@ -46,6 +46,7 @@ class Links {
   // The forwarded connections to these "ADDRESS:PORT".
   void connectionsTo(std::vector<std::string> to, std::function<void(ForwarderSurvey)> done);
   std::vector<std::string> problems() const;
+  std::string shortage() const { return forwarders_.shortage(); }
 
  private:
   struct Entry {

@@ -122,6 +122,7 @@ struct ChildNotes {
   int step = 0;
   int error = 0;
   Limits lowered;
+  const char* subject = nullptr;  // of kSandbox; it points into the request
 };
 
 ChildNotes* notes_page = nullptr;
@@ -140,6 +141,7 @@ enum Step {
   kSession,
   kGroup,
   kFiles,
+  kSandbox,
   kLimit,
   kNice,
   kCpus,
@@ -154,6 +156,7 @@ constexpr int kNoStep = -1;
 constexpr std::array<const char*, kSteps> kStepNames = {"make a session",
                                                         "join its control group",
                                                         "set up its files",
+                                                        "set up its sandbox",
                                                         "set its limits",
                                                         "apply limits.nice",
                                                         "apply limits.cpus",
@@ -209,6 +212,7 @@ class Child {
     resetSignals();
     joinGroup();
     arrangeFiles();
+    confine();
     setLimits();
     setScheduling();
     if (request_.capabilities != 0) ::prctl(PR_SET_KEEPCAPS, 1);
@@ -296,10 +300,25 @@ class Child {
     digits[length] = '\0';
   }
 
+  void confine() {
+    if (request_.no_new_privs && ::prctl(PR_SET_NO_NEW_PRIVS, 1UL, 0UL, 0UL, 0UL) != 0)
+      giveUp(kSandbox);
+    if (request_.sandbox == nullptr) return;
+    if (const auto failed = enterSandbox(*request_.sandbox)) {
+      sharedNotes().subject = *failed;
+      giveUp(kSandbox);
+    }
+  }
+
   void setLimits() {
     if (inheritedFileLimit()) ::setrlimit(RLIMIT_NOFILE, &*inheritedFileLimit());
     for (size_t i = 0; i < kLimitCount; ++i)
       if (request_.limits[i]) setLimit(i, *request_.limits[i]);
+    if (rlimit now{}; request_.most_processes && ::getrlimit(RLIMIT_NPROC, &now) == 0) {
+      const rlim_t most = *request_.most_processes;
+      const rlimit bounded{std::min(now.rlim_cur, most), std::min(now.rlim_max, most)};
+      if (::setrlimit(RLIMIT_NPROC, &bounded) != 0) giveUp(kLimit);
+    }
     if (request_.tag != 0) setOwnProcessTag(request_.tag);
   }
 
@@ -404,6 +423,7 @@ std::unexpected<Error> failureOf(const ChildNotes& failure, const SpawnRequest& 
   // A user's limit on processes shows at exec (execve(2)).
   const bool for_want = failure.error == EAGAIN || failure.error == ENOMEM;
   std::string detail = failure.step == kDirectory ? request.cwd : "";
+  if (failure.subject != nullptr) detail = failure.subject;
   if (failure.step == kCpus) detail = "this host lacks one of those CPUs, or may not use it";
   if ((failure.step == kNice || failure.step == kOomScore) && ::geteuid() != 0)
     detail = "only a shim that runs as root can lower it";

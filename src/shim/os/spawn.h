@@ -10,6 +10,7 @@
 #include "base/fd.h"
 #include "base/result.h"
 #include "model/core/scheduling.h"
+#include "shim/os/sandbox.h"
 #include "shim/os/users.h"
 
 namespace cctl::shim {
@@ -35,6 +36,9 @@ struct SpawnRequest {
   Scheduling scheduling;     // what cannot be applied is an error
   unsigned umask = 022;
   uint64_t capabilities = 0;    // ambient, for a user other than root: bit N is capability N
+  const SandboxPlan* sandbox = nullptr;
+  bool no_new_privs = false;
+  std::optional<uint64_t> most_processes;  // lowers the hard limit too, after `limits`
   bool ends_with_shim = false;  // killed when the supervisor dies
   uint64_t tag = 0;             // see process_tag.h; 0: none
   int in_fd = -1;               // -1: /dev/null

@@ -155,6 +155,9 @@ class ContainerTree final : public ProcessTree {
   }
   std::vector<int> processes() const override { return withDescendants({programPid()}); }
   uint64_t residentBytes() const override { return residentBytesOf(processes()); }
+  std::optional<WallTime> lastKillForMemory() const override {
+    return holder_->lastKillForMemory();
+  }
   void addUsage(protocol::InstanceStatus& status) const override {
     addUsageOf(processes(), status);
   }

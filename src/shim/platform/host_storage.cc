@@ -1,24 +1,28 @@
 #include "shim/platform/host_storage.h"
 
-#include <dirent.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include "base/digest.h"
 #include "base/file.h"
 #include "model/core/host_paths.h"
 #include "model/core/tmp_dir_path.h"
+#include "shim/data/entries.h"
 #include "shim/decide/job_plan.h"
 #include "shim/logs/log_file.h"
 #include "shim/logs/past_secrets.h"
 #include "shim/os/background.h"
+#include "shim/os/discarded.h"
 #include "shim/os/proc.h"
 #include "shim/persist/handover_mark.h"
 #include "shim/prepare/container_plan.h"
 #include "shim/prepare/host_plans.h"
-#include "shim/releases/discarded.h"
+#include "shim/prepare/host_share.h"
 #include "shim/releases/generation_files.h"
 #include "shim/releases/private_files.h"
+#include "shim/storage/account_dirs.h"
 #include "shim/storage/record.h"
+#include "shim/supervise/crash_files.h"
 
 namespace cctl::shim {
 namespace {
@@ -28,15 +32,7 @@ using protocol::InstanceRef;
 
 constexpr uint64_t kRecentEvents = 1'000;  // the state is behind by a fifth of a second
 
-// Reads no more of a large directory than it has to.
-bool hasEntries(const std::string& path) {
-  DIR* const dir = ::opendir(path.c_str());
-  if (!dir) return false;
-  int entries = 0;  // including "." and ".."
-  while (entries < 3 && ::readdir(dir) != nullptr) ++entries;
-  ::closedir(dir);
-  return entries == 3;
-}
+bool hasEntries(const std::string& path) { return !entriesAt(path, 1).empty(); }
 
 class HostStorage final : public Storage {
  public:
@@ -88,6 +84,7 @@ class HostStorage final : public Storage {
     }
     if (spec.schedule) CCTL_CHECK(checkSchedule(*spec.schedule));
     CCTL_CHECK(capabilitiesOf(spec));
+    CCTL_CHECK(checkHostCanSandbox(spec));
     if (!spec.container) return writeGeneration(host_.root, spec);
     CCTL_CHECK(planContainer(host_, spec, {Purpose::kProgram, spec.argv}));
     CCTL_TRY(const GenerationSpec complete, withImageDefaults(host_, spec));
@@ -161,13 +158,20 @@ class HostStorage final : public Storage {
     std::ignore = removeTree(dir);  // what stays costs a few kilobytes
   }
 
-  void removeInstance(const InstanceRef& ref) override {
+  void removeInstance(const InstanceRef& removed) override {
+    const InstanceRef ref = removed;  // that may lie in the record
     std::ignore = removePastSecrets(host_.root, ref);
     if (const auto log = logs_.extract(ref); !log.empty()) log.mapped()->close();
     host_.state.erase(ref);
     ::unlink(paths::currentLink(host_.root, ref.service, ref.index).c_str());
     // What stays is overwritten if the instance comes back.
     std::ignore = removeTree(paths::generationsDir(host_.root, ref.service, ref.index));
+    host_.cgroups.remove(commandsCgroupOf(ref));
+    const std::optional<uid_t> uid = uidOfInstance(host_.root, ref);
+    if (uid && std::ranges::none_of(state().instances, [&](const InstanceRecord& other) {
+          return uidOfInstance(host_.root, other.ref) == uid;
+        }))
+      removePrivateDirs(host_.root, *uid, archiver_);
   }
 
   std::optional<std::string> interruptedOutput() override {

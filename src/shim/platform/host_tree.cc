@@ -21,6 +21,7 @@
 #include "shim/os/signal_state.h"
 #include "shim/os/work_meter.h"
 #include "shim/platform/generation_output.h"
+#include "shim/platform/memory_kills.h"
 #include "shim/platform/tree_members.h"
 #include "shim/prepare/host_plans.h"
 #include "shim/releases/generation_files.h"
@@ -276,6 +277,7 @@ class HostTree final : public ProcessTree {
     return *pid == 0 ? Taker::kService : Taker::kAnother;
   }
 
+  std::optional<WallTime> lastKillForMemory() const override { return memory_kills_.last(); }
   int programPid() const override { return main_.pid; }
   std::vector<int> processes() const override { return members_.all(); }
   uint64_t residentBytes() const override { return residentBytesOf(processes()); }
@@ -288,7 +290,6 @@ class HostTree final : public ProcessTree {
   // From a start or an adoption until the reap.
   struct Run {
     WallTime started{};
-    uint64_t earlier_oom_kills = 0;
     std::unique_ptr<Child> first_main;  // after MAINPID has named another
     Watch watch;
     Timer poll;
@@ -303,9 +304,6 @@ class HostTree final : public ProcessTree {
 
   GenerationId id() const { return GenerationId::of(spec_); }
   bool hasCgroup() const { return spec_.limit_memory || spec_.limit_cpu; }
-  uint64_t oomKills() const {
-    return spec_.limit_memory || spec_.container ? host_.cgroups.killedForMemory(id().name()) : 0;
-  }
 
   ListenerOwner ownerOfListener(int port) const {
     return listenerOwnerOf(port, main_.pid, [this] { return members_.all(); });
@@ -322,7 +320,7 @@ class HostTree final : public ProcessTree {
   void track(const ProcessRecord& process) {
     main_ = {.pid = process.pid, .start_ticks = process.start_ticks};
     run_.started = process.started;
-    run_.earlier_oom_kills = oomKills();
+    memory_kills_.begin();
   }
 
   // Before each process, because pre_start may have changed the files.
@@ -352,7 +350,7 @@ class HostTree final : public ProcessTree {
       streams.passed.push_back(socket);
     }
     run_.started = host_.loop.clock().wall();
-    run_.earlier_oom_kills = oomKills();
+    memory_kills_.begin();
     PidSlot* slot = host_.survivors.slot(id().name());
     CCTL_TRY(Launched launched, host_.launcher().start(plan, streams, slot ? &slot->pid : nullptr));
     Spawned& child = launched.process;
@@ -478,9 +476,9 @@ class HostTree final : public ProcessTree {
     ExitReport& report = exit.report;
     report.last_lines = output_.drain();
     // A shell or an init passes its child's signal on as an exit status.
-    if (report.signal == SIGKILL || report.exit_status == 128 + SIGKILL)
-      report.out_of_memory = oomKills() > run_.earlier_oom_kills ||
-                             host_.oom_log.hasKilled(main_.pid, main_.start_ticks);
+    const bool by_sigkill = report.signal == SIGKILL || report.exit_status == 128 + SIGKILL;
+    report.out_of_memory = memory_kills_.end(by_sigkill) ||
+                           (by_sigkill && host_.oom_log.hasKilled(main_.pid, main_.start_ticks));
     if (report.exit_status == 0) return exit;
     CrashedProcess process{.ref = id().ref,
                            .version = spec_.version,
@@ -513,6 +511,7 @@ class HostTree final : public ProcessTree {
   GenerationOutput output_;
   MainProcess main_;
   const TreeMembers members_;
+  MemoryKills memory_kills_{host_, spec_};
   Run run_;  // watches the descriptor in main_
 };
 

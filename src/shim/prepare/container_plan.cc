@@ -187,8 +187,12 @@ Result<protocol::GenerationSpec> withImageDefaults(const Host& host,
 Result<Launch> planContainer(const Host& host, const protocol::GenerationSpec& spec,
                              const Invocation& invocation) {
   const ContainerSettings& settings = *spec.container;
-  const Launch launch = planHolder(spec, invocation, host.root, host.identity.host);
+  Launch launch = planHolder(spec, invocation, host.root, host.identity.host);
   CCTL_TRY(ContainerOrder order, orderOnHost(host, launch.cgroup));
+  if (spec.confined && rulesOf(invocation.purpose).place == Place::kBeside) {
+    launch.cgroup = order.cgroup;
+    launch.cgroup_limits = {spec.limit_memory, spec.limit_cpu};
+  }
   // A process that joins a cpuset loses the affinity that it has inherited.
   if (!spec.scheduling.cpus.empty() && (exists("/sys/fs/cgroup/cpuset.cpus.effective") ||
                                         exists("/sys/fs/cgroup/cpuset/cpuset.cpus")))

@@ -9,6 +9,7 @@
 #include "shim/host.h"
 #include "shim/os/programs.h"
 #include "shim/prepare/container_plan.h"
+#include "shim/prepare/host_share.h"
 #include "shim/prepare/linked_release.h"
 #include "shim/releases/generation_files.h"
 
@@ -37,7 +38,9 @@ Result<Launch> planOnHost(const Host& host, const GenerationSpec& spec,
   facts.user = user ? *user : thisUser();
   facts.changes_user = user.has_value();
   facts.is_executable = isExecutableFile;
-  return planLaunch(spec, invocation, facts);
+  CCTL_TRY(Launch launch, planLaunch(spec, invocation, facts));
+  CCTL_CHECK(addHostShare(host.root, spec, facts.user, launch));
+  return launch;
 }
 
 Result<uint64_t> capabilitiesOf(const GenerationSpec& spec) {

@@ -13,6 +13,7 @@
 #include "shim/data/entries.h"
 #include "shim/image/image_mount.h"
 #include "shim/image/image_user.h"
+#include "shim/logs/log_file.h"
 #include "shim/os/default_user.h"
 #include "shim/storage/owner_rules.h"
 
@@ -32,6 +33,7 @@ struct OwnerChange {
   OwnerIds to;
   Disks disks;
   bool from_anyone = false;
+  bool spares_shims_logs = false;
 };
 
 // Another process may use the tree, so each entry is inspected and changed through one descriptor.
@@ -50,6 +52,7 @@ Result<void> changeTree(const Fd& entry, const std::string& path, const OwnerCha
       // A staged copy stays root's. One that was set aside follows, because a program such as
       // pg_basebackup reads the whole directory.
       if (paths::join(path, name).starts_with(paths::incomingDirInside(path))) continue;
+      if (change.spares_shims_logs && depth == 0 && isShimLogName(name)) continue;
       const Fd child(::openat(dir.get(), name.c_str(), O_PATH | O_NOFOLLOW | O_CLOEXEC));
       if (!child && errno != ENOENT) return failErrno(errno, paths::join(path, name));
       if (child)
@@ -160,7 +163,9 @@ Result<void> noteFormerOwners(const std::string& root, const InstanceRef& ref, c
   const std::string dir = paths::dataDir(root, ref.service, ref.index);
   const std::optional<OwnerIds> top = ownerOfDir(dir);
   if (!top || top->uid == user.uid) return {};
-  if (top->uid == 0 && entriesAt(dir, 1).empty()) return {};  // it is new
+  if (top->uid == 0 && entriesAt(dir, 1).empty() &&
+      std::ranges::all_of(entriesAt(paths::logDir(root, ref.service, ref.index)), isShimLogName))
+    return {};  // it is new
   return editStorageRecord(root, ref, [&](StorageRecord& record) {
     std::vector<OwnerIds>& owners = record.places.front().former_owners;
     owners = withOwner(withOwner(owners, *top), {user.uid, user.gid});
@@ -201,11 +206,11 @@ Result<void> passDataToUser(const std::string& root, const GenerationSpec& spec,
   }
   if (!data.former_owners.empty()) {
     const OwnerIds heir = user ? OwnerIds{user->uid, user->gid} : data.former_owners.front();
-    std::vector<OwnerIds> writers = data.former_owners;
-    std::erase_if(writers,
-                  [](OwnerIds one) { return one.uid == 0; });  // the shim's logs stay root's
-    CCTL_CHECK(changeOwners(paths::logDir(root, ref.service, ref.index),
-                            {writers, heir, Disks::kOnlyItsOwn}));
+    CCTL_CHECK(
+        changeOwners(paths::logDir(root, ref.service, ref.index), {.from = data.former_owners,
+                                                                   .to = heir,
+                                                                   .disks = Disks::kOnlyItsOwn,
+                                                                   .spares_shims_logs = true}));
     CCTL_CHECK(passPlace(root, ref, data, data.former_owners, heir));
   }
   noteUser(root, spec, user ? user->uid : 0);

@@ -8,6 +8,7 @@
 #include <set>
 
 #include "base/file.h"
+#include "model/core/account_paths.h"
 #include "model/core/host_paths.h"
 #include "shim/data/entries.h"
 #include "shim/storage/mount_table.h"
@@ -105,6 +106,8 @@ void addInstanceTrees(const std::string& root, const protocol::InstanceRef& ref,
   counter.add("data" + of, paths::dataDir(root, service, index));
   counter.add("logs" + of, paths::logDir(root, service, index));
   counter.add("cores" + of, paths::coreDir(root, service, index));
+  if (struct stat info{}; ::stat(paths::coreDir(root, service, index).c_str(), &info) == 0)
+    counter.add("temporary files of " + service, paths::accountDir(root, info.st_uid));
   const std::string dir = paths::instanceDir(root, service, index);
   for (const std::string& name : entriesAt(dir))
     if (name.starts_with("data.")) counter.add("copies of the data" + of, paths::join(dir, name));

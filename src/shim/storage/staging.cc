@@ -11,6 +11,7 @@
 #include "base/digest.h"
 #include "base/file.h"
 #include "base/temporary.h"
+#include "model/core/account_paths.h"
 #include "model/core/host_paths.h"
 #include "shim/data/archive.h"
 #include "shim/data/disk_swap.h"
@@ -156,6 +157,7 @@ Result<protocol::DataCommitReply> commitData(const std::string& root,
   if (request.volume.empty() && hasVolumes(root, request.instance) &&
       (::chown(tree.c_str(), 0, 0) != 0 || ::chmod(tree.c_str(), 0700) != 0))
     return failErrno(errno, tree);
+  ::rmdir(paths::join(to.dir, paths::kHomeName).c_str());  // an empty one is nothing to set aside
   const std::string tag = formatTime(now) + (request.volume.empty() ? "" : "-" + request.volume);
   const std::string aside = paths::setAsideDataDir(root, service, index, tag);
   if (to.in_place) {

@@ -36,11 +36,6 @@ constexpr Millis kCopyWait{10'000};  // for copies from a collector; a client wa
 constexpr size_t kJournalBatch = 256;
 constexpr size_t kMostNote = 4096;
 
-std::string firstLineOf(const std::string& path) {
-  const auto text = readFile(path, 4096);
-  return text ? text->substr(0, text->find('\n')) : std::string();
-}
-
 std::optional<int> parseNumber(std::string_view text, int least) {
   int number = 0;
   const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
@@ -137,11 +132,6 @@ std::string executableOfCore(const std::string& dir, const Core& core, int file)
 }
 
 }  // namespace
-
-CorePattern readCorePattern(const std::string& proc) {
-  return {firstLineOf(proc + "/sys/kernel/core_pattern"),
-          firstLineOf(proc + "/sys/kernel/core_uses_pid") == "1"};
-}
 
 bool matchesCorePattern(std::string_view pattern, bool uses_pid, const CrashedProcess& process,
                         std::string_view name) {

@@ -1,5 +1,5 @@
 // The cores and crash reports beside an instance: named, listed and read. crash_files.h collects
-// them. core_pattern is the machine's own: read, never changed (core(5)).
+// them.
 #pragma once
 
 #include <sys/stat.h>
@@ -13,20 +13,9 @@
 #include "protocol/diagnostics.h"
 #include "shim/control/control_server.h"
 #include "shim/host.h"
+#include "shim/os/core_pattern.h"
 
 namespace cctl::shim {
-
-// How the kernel of this host names core files.
-struct CorePattern {
-  std::string text;       // /proc/sys/kernel/core_pattern, without the newline
-  bool uses_pid = false;  // /proc/sys/kernel/core_uses_pid: ".PID" where the pattern has no %p
-
-  // Given to a program or a socket; see collected_cores.h.
-  bool piped() const { return text.starts_with('|') || text.starts_with('@'); }
-  // False when no core is kept anywhere.
-  bool writes() const { return (!text.empty() || uses_pid) && text != "/dev/null"; }
-};
-CorePattern readCorePattern(const std::string& proc = "/proc");
 
 // A process that may have left a core or a crash report.
 struct CrashedProcess {

@@ -19,6 +19,7 @@
 #include "base/file.h"
 #include "model/core/host_paths.h"
 #include "shim/decide/guest_rules.h"
+#include "shim/launch/sandbox_plan.h"
 #include "shim/os/background.h"
 #include "shim/os/child.h"
 #include "shim/os/proc.h"
@@ -26,6 +27,7 @@
 #include "shim/os/user_rights.h"
 #include "shim/prepare/linked_release.h"
 #include "shim/releases/generation_files.h"
+#include "shim/storage/account_dirs.h"
 #include "shim/storage/disk_room.h"
 
 namespace cctl::shim {
@@ -57,13 +59,6 @@ std::vector<std::string> namesOrNone(const std::string& dir) {
   return listDir(dir).value_or(std::vector<std::string>());
 }
 
-// The owner of its core directory.
-std::optional<uid_t> uidOfInstance(const std::string& root, const protocol::InstanceRef& ref) {
-  struct stat info{};
-  if (::stat(paths::coreDir(root, ref.service, ref.index).c_str(), &info) != 0) return std::nullopt;
-  return info.st_uid;
-}
-
 // The processes of a service that runs as root may become any user.
 bool mayBeOfUser(const CrashFile& found, std::optional<uid_t> uid) {
   return uid == 0U || uid == found.info.st_uid;
@@ -84,6 +79,13 @@ std::set<std::string> workingDirsOf(const std::string& root, const CrashedProces
   std::set<std::string> dirs = process.working_dirs;
   if (dirs.empty()) dirs.insert(paths::dataDir(root, process.ref.service, process.ref.index));
   return dirs;
+}
+
+// The places on the host that the process may have seen as `dir`.
+std::vector<std::string> dirsSeenAs(const std::string& root, std::optional<uid_t> uid,
+                                    const std::string& dir) {
+  const std::string own = uid ? pathOutsideSandbox(privateDirsOf(root, *uid), dir) : "";
+  return own.empty() ? std::vector{dir} : std::vector{own, dir};
 }
 
 // ---- Keeping a file ----
@@ -247,6 +249,12 @@ void collectFromWorkingDir(const Host& host, const protocol::InstanceRef& ref,
 
 }  // namespace
 
+std::optional<uid_t> uidOfInstance(const std::string& root, const protocol::InstanceRef& ref) {
+  struct stat info{};
+  if (::stat(paths::coreDir(root, ref.service, ref.index).c_str(), &info) != 0) return std::nullopt;
+  return info.st_uid;
+}
+
 void removeOldCrashFiles(const std::string& dir, bool are_reports) {
   const std::vector<KeptFile> kept = keptFilesIn(dir, are_reports);
   for (size_t i = 0; i + kMaxCores < kept.size(); ++i) {
@@ -283,7 +291,8 @@ std::string startDirOf(const std::string& root, const protocol::GenerationSpec& 
 std::string whyNoCore(const CorePattern& pattern, const Launch& launch) {
   const std::string dir = placeOfCore(pattern, launch.cwd).first;
   if (pattern.piped() || !pattern.writes() || dir.contains('%') ||
-      ((launch.capabilities >> CAP_DAC_OVERRIDE) & 1) != 0)
+      ((launch.capabilities >> CAP_DAC_OVERRIDE) & 1) != 0 ||
+      (launch.sandbox && !pathOutsideSandbox(privateDirsOf("", 0), dir).empty()))
     return {};
   const UserRights rights(launch.user);
   const Fd trial(::open(dir.c_str(), O_TMPFILE | O_WRONLY | O_CLOEXEC, 0600));
@@ -300,8 +309,12 @@ std::string collectCore(const std::string& root, const CorePattern& pattern,
   const std::optional<uid_t> uid = uidOfInstance(root, process.ref);
   std::optional<CrashFile> newest;
   WallTime newest_at{};
-  for (const std::string& working_dir : workingDirsOf(root, process)) {
-    const auto [dir, name_pattern] = placeOfCore(pattern, working_dir);
+  const std::string name_pattern = placeOfCore(pattern, "").second;
+  std::set<std::string> dirs;
+  for (const std::string& working_dir : workingDirsOf(root, process))
+    dirs.insert_range(dirsSeenAs(root, uid, placeOfCore(pattern, working_dir).first));
+  for (const std::string& dir : dirs) {
+    const bool is_of_host = pattern.text.starts_with('/') && dir == placeOfCore(pattern, "").first;
     for (const std::string& name : namesOrNone(dir)) {
       if (!matchesCorePattern(name_pattern, pattern.uses_pid, process, name)) continue;
       auto found = openCrashFile(dir, name);
@@ -310,7 +323,7 @@ std::string collectCore(const std::string& root, const CorePattern& pattern,
       const WallTime at = timeOfKeptFile(std::nullopt, found->info);
       if ((notes && notes->pid != process.pid) || at < newest_at ||
           !isInLifetime(at, process.started, process.ended) ||
-          !(pattern.text.starts_with('/') || mayBeOfUser(*found, uid)))
+          !(is_of_host || mayBeOfUser(*found, uid)))
         continue;
       newest = std::move(found);
       newest_at = at;
@@ -321,12 +334,15 @@ std::string collectCore(const std::string& root, const CorePattern& pattern,
 
 std::string collectCrashReport(const std::string& root, const CrashedProcess& process,
                                EventLoop* loop) {
-  std::set<std::string> dirs = workingDirsOf(root, process);
-  dirs.insert(kJvmFallbackDir);
+  const std::optional<uid_t> uid = uidOfInstance(root, process.ref);
+  std::set<std::string> dirs;
+  for (const std::string& dir : workingDirsOf(root, process))
+    dirs.insert_range(dirsSeenAs(root, uid, dir));
+  dirs.insert_range(dirsSeenAs(root, uid, kJvmFallbackDir));
   dirs.insert(paths::logDir(root, process.ref.service, process.ref.index));
   for (const std::string& dir : dirs) {
     const auto found = openCrashFile(dir, protocol::jvmReportName(process.pid));
-    if (found && found->info.st_uid == uidOfInstance(root, process.ref) &&
+    if (found && found->info.st_uid == uid &&
         isInLifetime(timeOfKeptFile(std::nullopt, found->info), process.started, process.ended))
       return keepCrashFile(root, *found, process, /*is_report=*/true, loop);
   }

@@ -17,6 +17,9 @@ namespace cctl::shim {
 
 constexpr size_t kMaxCores = 5;  // of one instance, and as many crash reports
 
+// The owner of its core directory.
+std::optional<uid_t> uidOfInstance(const std::string& root, const protocol::InstanceRef& ref);
+
 // Keeps the newest kMaxCores cores, or crash reports, of a core directory.
 void removeOldCrashFiles(const std::string& dir, bool are_reports);
 

@@ -70,6 +70,7 @@ void Generation::rerender(protocol::GenerationSpec spec) {
 
 void Generation::addImpairments(protocol::InstanceStatus& status) const {
   if (isPaused() && pause_has_turn_) status.backup_turn = protocol::RestartTurn::kGranted;
+  status.killed_for_memory = tree_->lastKillForMemory();
   if (state_.phase != Phase::kReady) return;
   status.saves_at_stop = tree_->savesAtStop();
   status.backup_turn = backup_turn_;
@@ -240,9 +241,7 @@ void Generation::perform(LifecycleAction& action) {
       },
       [&](act::Promote&) { owner_.promote(id_); },
       [&](act::AnswerStarts& answer) {
-        if (!answer.reply.problem.empty())
-          for (const protocol::BlockedEndpoint& one : platform_.blocked(spec_.service))
-            answer.reply.problem += "; it " + one.text;
+        if (!answer.reply.problem.empty()) addLikelyCauses(answer.reply);
         for (OnStarted& done : std::exchange(starters_, {}))
           answers_.emplace_back(std::bind_front(std::move(done), answer.reply));
       },
@@ -251,6 +250,13 @@ void Generation::perform(LifecycleAction& action) {
           answers_.emplace_back(std::bind_front(std::move(done), answer));
       }};
   std::visit(cases, action);
+}
+
+void Generation::addLikelyCauses(protocol::StartReply& failed) const {
+  if (const std::string denial = explainDenial(spec_, failed); !denial.empty())
+    failed.problem += "; " + denial;
+  for (const protocol::BlockedEndpoint& one : platform_.blocked(spec_.service))
+    failed.problem += "; it " + one.text;
 }
 
 void Generation::followMain(int pid) {

@@ -95,6 +95,7 @@ class Generation {
   void store(Transition& next);
   void perform(LifecycleAction& action);
   void prepare(StartCause cause);
+  void addLikelyCauses(protocol::StartReply& failed) const;
   void followMain(int pid);
   void close(const act::Close& how);
 

@@ -85,6 +85,7 @@ class ProcessTree {
   virtual Listening listening() const { return {}; }
   // Empty unless a helper of its network keeps ending.
   virtual std::string networkProblem() const { return {}; }
+  virtual std::optional<WallTime> lastKillForMemory() const { return std::nullopt; }
 
   // The main process, or the one that it stands for.
   virtual int programPid() const = 0;

@@ -20,6 +20,7 @@
 #include "protocol/recheck.h"
 #include "protocol/releases.h"
 #include "protocol/runs.h"
+#include "protocol/shared_files.h"
 #include "protocol/staging.h"
 #include "protocol/watch.h"
 #include "shim/decide/lifecycle.h"
@@ -50,7 +51,7 @@ class Handler {
                 DataWriteRequest, DataCommitRequest, BackupRequest, LineageRequest, LoadRequest,
                 SnapshotsRequest, RestoreRequest, PrepareRestoreRequest, RevertRestoreRequest,
                 RunRequest, RunAwaitRequest, IngressRequest, IngressPutRequest, ImageShareRequest,
-                ImagePinRequest, SpecsTrimRequest, LayerFilesRequest>(op, json);
+                ImagePinRequest, SpecsTrimRequest, LayerFilesRequest, SharedFilesRequest>(op, json);
     if (!known) answer_.reply = encodeError({Code::kBadInput, "the fake shim does not know " + op});
     host_.followOwners(now_, programs_);
     return std::move(answer_);
@@ -475,6 +476,7 @@ class Handler {
   }
 
   static Result<LayerFilesReply> serve(const LayerFilesRequest&) { return {}; }
+  static Result<SharedFilesReply> serve(const SharedFilesRequest&) { return {}; }
 
   void beginNewCopy(const InstanceRef& owner) {
     host_.followOwners(now_, programs_, owner);

@@ -36,6 +36,7 @@ env: {TEXT: "ü \t \" \\ \n # ~", FLAG: "{{#vars.off}}on{{/vars.off}}"}
 vars: {off: False, none: null, list: [1, {"null": "null"}]}
 vars_for: [{hosts: [host1], vars: {off: FALSE}}, {instances: [0], vars: {none: 1}}]
 user: auto
+sandbox: strict
 capabilities: [net_bind_service]
 umask: 027
 boot: start

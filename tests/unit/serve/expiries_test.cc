@@ -5,6 +5,7 @@
 #include "base/file.h"
 #include "base/temp_dir.h"
 #include "ops/acme/keys.h"
+#include "ops/core/certificate_dates.h"
 
 namespace cctl::serve {
 namespace {

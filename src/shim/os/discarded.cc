@@ -1,4 +1,4 @@
-#include "shim/releases/discarded.h"
+#include "shim/os/discarded.h"
 
 #include <unistd.h>
 
@@ -23,18 +23,18 @@ std::vector<std::string> discardedIn(const std::string& dir) {
 
 }  // namespace
 
-Result<void> discardDir(const std::string& path, const std::string& instance_dir) {
+Result<void> discardDir(const std::string& path, const std::string& parent) {
   if (::rmdir(path.c_str()) == 0 || errno == ENOENT) return {};
-  const std::string aside = paths::join(instance_dir, kDiscardedPrefix + randomHex(6));
+  const std::string aside = paths::join(parent, kDiscardedPrefix + randomHex(6));
   if (::rename(path.c_str(), aside.c_str()) != 0) return failErrno(errno, path);
   return {};
 }
 
-void removeDiscarded(Background& background, const std::string& instance_dir) {
-  if (discardedIn(instance_dir).empty()) return;
-  background.begin([instance_dir] {
+void removeDiscarded(Background& background, const std::string& parent) {
+  if (discardedIn(parent).empty()) return;
+  background.begin([parent] {
     bool removed_all = true;
-    for (const std::string& path : discardedIn(instance_dir))
+    for (const std::string& path : discardedIn(parent))
       removed_all = removeTree(path).has_value() && removed_all;
     return removed_all;
   });

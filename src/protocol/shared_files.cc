@@ -1,0 +1,13 @@
+#include "protocol/shared_files.h"
+
+#include "protocol/define.h"
+
+namespace cctl::protocol {
+
+CCTL_DESCRIBE(SharedFilesRequest) { v("instance", m.instance); }
+CCTL_DESCRIBE(SharedFilesReply) { v("paths", m.paths); }
+
+CCTL_DEFINE_REQUEST(SharedFilesRequest, "shared-files", kNone)
+CCTL_DEFINE_REPLY(SharedFilesReply)
+
+}  // namespace cctl::protocol

@@ -1,0 +1,84 @@
+#include "shim/prepare/host_share.h"
+
+#include <unistd.h>
+
+#include <algorithm>
+#include <charconv>
+
+#include "base/file.h"
+#include "protocol/generation_edits.h"
+#include "shim/data/entries.h"
+#include "shim/decide/guest_rules.h"
+#include "shim/launch/sandbox_plan.h"
+#include "shim/os/core_pattern.h"
+#include "shim/storage/account_dirs.h"
+#include "shim/storage/mount_table.h"
+
+namespace cctl::shim {
+namespace {
+
+using protocol::GenerationSpec;
+
+uint64_t halfOfHostsProcesses() {
+  uint64_t least = UINT64_MAX;
+  for (const char* path : {"/proc/sys/kernel/pid_max", "/proc/sys/kernel/threads-max"}) {
+    const std::string text = readFile(path, 64).value_or("");
+    uint64_t number = UINT64_MAX;
+    std::from_chars(text.data(), text.data() + text.size(), number);
+    least = std::min(least, number);
+  }
+  return least / 2;
+}
+
+// Programs such as initdb refuse a directory that is not empty. So a program that is told to use
+// the data directory itself gets its home only once it has written there.
+bool mustKeepEmpty(const std::string& data_dir, GenerationSpec spec) {
+  if (!entriesAt(data_dir, 1).empty()) return false;
+  return std::ranges::any_of(protocol::renderedTexts(spec), [&](const std::string* text) {
+    for (size_t at = text->find(data_dir); at != std::string::npos; at = text->find(data_dir, at)) {
+      at += data_dir.size();
+      const std::string_view rest = std::string_view(*text).substr(at);
+      const size_t name = rest.starts_with('/') ? 1 : 0;
+      if (name == rest.size() || std::string_view(" \t\n\"';").contains(rest[name])) return true;
+    }
+    return false;
+  });
+}
+
+SandboxFacts observeForSandbox(const std::string& root, const GenerationSpec& spec, uid_t uid) {
+  SandboxFacts facts{root, withoutLinks(root), privateDirsOf(root, uid)};
+  for (const MountEntry& one : mountsBelow(readMountTable(), "/proc"))
+    if (std::ranges::none_of(facts.proc_mounts, [&](const std::string& known) {
+          return one.point == known || isBelow(one.point, known);
+        }))
+      facts.proc_mounts.push_back(one.point);
+  if (spec.leavesCores()) facts.core_dir = readCorePattern().fixedDir();
+  return facts;
+}
+
+}  // namespace
+
+Result<void> checkHostCanSandbox(const GenerationSpec& spec) {
+  if (spec.sandbox != Sandbox::kStrict || sandboxProblems().strict.empty()) return {};
+  return fail(Code::kRefused, "this host cannot give {} `sandbox: strict`: {}", spec.service,
+              sandboxProblems().strict);
+}
+
+Result<void> addHostShare(const std::string& root, const GenerationSpec& spec, const User& user,
+                          Launch& launch) {
+  CCTL_CHECK(checkHostCanSandbox(spec));
+  if (::geteuid() != 0) return {};
+  if (user.uid != 0 && (!spec.limit_nproc || spec.confined))
+    launch.most_processes = halfOfHostsProcesses();
+  const bool has_sandbox = spec.sandbox != Sandbox::kOff && sandboxProblems().basic.empty();
+  if (has_sandbox || spec.has_home) CCTL_CHECK(makePrivateDirs(root, user));
+  // A check or a dump may run while a restore fills the directory.
+  if (spec.has_home && launch.purpose != Purpose::kProbe && launch.purpose != Purpose::kDump)
+    if (const std::string data = usedDataDir(root, spec); !mustKeepEmpty(data, spec))
+      makeHome(data, user);
+  if (!has_sandbox) return {};
+  CCTL_TRY(launch.sandbox, planSandbox(spec, observeForSandbox(root, spec, user.uid)));
+  return {};
+}
+
+}  // namespace cctl::shim

@@ -1,0 +1,17 @@
+// Gives a plain program its part of the host: a home, temporary directories, a sandbox and a bound
+// on its processes.
+#pragma once
+
+#include "shim/launch/plan.h"
+
+namespace cctl::shim {
+
+// Creates the directories, and adds the rest to `launch`. `user` is the one that it runs as.
+[[nodiscard]] Result<void> addHostShare(const std::string& root,
+                                        const protocol::GenerationSpec& spec, const User& user,
+                                        Launch& launch);
+
+// kRefused if the generation needs a sandbox that this host cannot give.
+[[nodiscard]] Result<void> checkHostCanSandbox(const protocol::GenerationSpec& spec);
+
+}  // namespace cctl::shim
