@@ -15,9 +15,9 @@ namespace {
 
 constexpr int kOpenDirectory = O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC;
 
-class ArchiveReader {
+class DataArchiveReader {
  public:
-  explicit ArchiveReader(int in) : in_(in) {}
+  explicit DataArchiveReader(int in) : in_(in) {}
 
   // The result is valid until the next call.
   Result<std::string_view> take(size_t size) {
@@ -227,7 +227,7 @@ class Unpacker {
     return failErrno(errno, place.path);
   }
 
-  ArchiveReader reader_;
+  DataArchiveReader reader_;
   const HostAccounts& accounts_;
   const std::optional<FileOwner> owner_;
   std::string top_;
