@@ -77,7 +77,7 @@ groups:
           summary: There is a critical problem of the kind {{ $labels.kind }}. Run 'clusterctl status'.
       - alert: ClusterctlNeedsAttention
         # These warnings have no other metric, and most of them end in an outage.
-        expr: cluster:clusterctl_problem:max{severity="warning", kind=~"expiry|registration|shim|machine|old-shim|missing-master|overcommitted"}
+        expr: cluster:clusterctl_problem:max{severity="warning", kind=~"expiry|registration|shim|machine|old-shim|missing-master|overcommitted|out-of-memory"}
         for: 5m
         labels: {severity: warning}
         annotations:

@@ -72,7 +72,7 @@ TEST_CASE("defaults: a spec of 0.11.0 keeps its own") {
   const Inventory inventory = inventoryWithWeb("health: {live: {tcp: main, failures: 10}}");
   const Manifest& today = inventory.services.at(ServiceName("web"));
   std::string text = canonicalSpec(inventory, today, Version("1"));
-  const std::string mark = R"("defaults":3,)";
+  const std::string mark = R"("defaults":4,)";
   text.erase(text.find(mark), mark.size());
   const Spec old = parseSpec(text).value();
   CHECK(old.manifest.user.empty());
@@ -89,11 +89,30 @@ TEST_CASE("defaults: only a spec of 0.13.0 lets a service without `stateful` sav
   const Inventory inventory = inventoryWithWeb("");
   const Manifest& today = inventory.services.at(ServiceName("web"));
   std::string text = canonicalSpec(inventory, today, Version("1"));
-  text.replace(text.find(R"("defaults":3)"), 12, R"("defaults":2)");
+  text.replace(text.find(R"("defaults":4)"), 12, R"("defaults":2)");
   const auto old = specWithOldDefaults(inventory, today, Version("1"), sha256Hex(text));
   REQUIRE(old);
   CHECK(old->manifest.stop.saving_grace == 0s);
   CHECK(old->manifest.has_default_user);
+}
+
+TEST_CASE("defaults: only an account of its own, or `mounts`, brings the sandbox") {
+  CHECK(sandboxOf(webWith("")) == Sandbox::kBasic);
+  CHECK(sandboxOf(withoutSandboxDefaults(webWith(""))) == Sandbox::kOff);
+  CHECK(sandboxOf(webWith("user: www-data")) == Sandbox::kOff);
+  CHECK(sandboxOf(webWith("user: www-data\nmounts: [{host: /tmp/a}]")) == Sandbox::kBasic);
+  CHECK(sandboxOf(withoutSandboxDefaults(webWith("sandbox: strict"))) == Sandbox::kStrict);
+  CHECK(hasOwnHome(webWith("sandbox: off")));
+}
+
+TEST_CASE("defaults: a sandbox that cannot work is refused") {
+  for (const auto& [keys, problem] : std::map<std::string, std::string>{
+           {"sandbox: tight", "strict"},
+           {"sandbox: strict\nuser: root", "root could leave"},
+           {"sandbox: off\nmounts: [{host: /srv}]", "cannot be combined"},
+           {"mounts: [{host: /srv, create: true}]", "only to a service with `image`"},
+           {"sandbox: basic\nimage: true", "the container is its sandbox"}})
+    CHECK_MESSAGE(fixture::manifestProblems(fixture::kManifest + keys).contains(problem), keys);
 }
 
 TEST_CASE("defaults: a secret in arguments needs the filter raw") {

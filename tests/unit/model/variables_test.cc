@@ -43,7 +43,7 @@ TEST_CASE("a False that is only printed adds nothing to the spec") {
   const Inventory inventory =
       mustLoad(kCluster, manifestWith("{a: False, b: true}", "{{#vars.b}}{{vars.a}}{{/vars.b}}"));
   CHECK(canonicalSpec(inventory, inventory.services.at(ServiceName("s")), Version("1")) ==
-        R"({"defaults":3,"format":1,"manifest":{"place":{"group":"all"},"run":["s",)"
+        R"({"defaults":4,"format":1,"manifest":{"place":{"group":"all"},"run":["s",)"
         R"("{{#vars.b}}{{vars.a}}{{/vars.b}}"],"service":"s","vars":{"a":"False","b":true}},)"
         R"("templates":{},"version":"1"})");
 }
