@@ -22,7 +22,7 @@ def nothing(_fleet, _instance):
 
 @contextlib.contextmanager
 def marked(fleet, instance, kind):
-    path = f"/tmp/{kind}-{instance['service']}"
+    path = f"/flags/{kind}-{instance['service']}"
     fleet.c.bed.exec(host_number(instance), "touch", path)
     yield
     fleet.c.bed.exec(host_number(instance), "rm", path)

@@ -68,9 +68,9 @@ class Fleet(contextlib.ExitStack):
         self.c.manifest("caller", f"""
             service: caller
             place: {{hosts: [host1]}}
-            run: [sh, -c, 'exec java -Xmx64m -cp "{{{{release_dir}}}}" Caller {" ".join(SERVICES)} >>/tmp/requests']
+            run: [sh, -c, 'exec java -Xmx64m -cp "{{{{release_dir}}}}" Caller {" ".join(SERVICES)} >>/flags/requests']
             """)
-        self.c.bed.exec(1, "install -m 666 /dev/null /tmp/requests")
+        self.c.bed.exec(1, "install -m 666 /dev/null /flags/requests")
         self.run(f"deploy caller 1 --from {classes}")
 
     def run(self, line, accepted=(0,)):
@@ -83,7 +83,7 @@ class Fleet(contextlib.ExitStack):
         return done.returncode
 
     def requests(self):
-        return (self.c.bed.live_root(1) / "tmp/requests").read_text().split("\n")[:-1]
+        return (self.c.bed.live_root(1) / "flags/requests").read_text().split("\n")[:-1]
 
     def await_requests(self):
         """Until the client has had a further request of each service."""

@@ -11,8 +11,8 @@ from harness import namespaces_permitted, wait_for
 from serve_harness import Master
 
 MEMBER = """
-trap 'echo $(date +%s.%N) down >>/var/tmp/changes; exit' TERM
-date >>rows; echo $(date +%s.%N) up >>/var/tmp/changes
+trap 'echo $(date +%s.%N) down >>/var/flags/changes; exit' TERM
+date >>rows; echo $(date +%s.%N) up >>/var/flags/changes
 while :; do sleep 9999 & wait; done
 """
 
@@ -20,7 +20,7 @@ while :; do sleep 9999 & wait; done
 @unittest.skipUnless(namespaces_permitted(), "test hosts need root and namespaces")
 class TurnsTest(unittest.TestCase):
     def changes(self):
-        logs = {host: Path(self.c.bed.live_root(host), "var/tmp/changes").read_text() for host in (1, 2, 3)}
+        logs = {host: Path(self.c.bed.live_root(host), "var/flags/changes").read_text() for host in (1, 2, 3)}
         return sorted((float(at), what, host) for host, log in logs.items()
                       for at, what in re.findall(r"(\S+) (\w+)\n", log))
 
@@ -33,8 +33,8 @@ class TurnsTest(unittest.TestCase):
             "service": "member", "release": "none", "stateful": True, "user": "root",
             "place": {"group": "all", "count": 3},
             "run": ["sh", "-c", MEMBER], "upgrade": {"min_serving": 2, "observe": "0s", "drain": "1s"},
-            "health": {"ready": {"exec": ["sh", "-c", "tail -1 /var/tmp/changes | grep -q up"]}},
-            "hooks": {"pre_stop": ["sh", "-c", "echo $(date +%s.%N) hook >>/var/tmp/changes"]},
+            "health": {"ready": {"exec": ["sh", "-c", "tail -1 /var/flags/changes | grep -q up"]}},
+            "hooks": {"pre_stop": ["sh", "-c", "echo $(date +%s.%N) hook >>/var/flags/changes"]},
             "backup": {"schedule": "0 0 29 2 *", "max_stop": "1m"}}))
         c.text("deploy", "member")
         master = self.enterContext(Master(c))

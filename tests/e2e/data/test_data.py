@@ -92,12 +92,12 @@ class MoveChecksTest(DataCluster):
 class WorkInProgressTest(DataCluster):
     def test_a_change_waits_for_a_run_and_says_if_it_stops_one(self):
         c = self.c
-        flag = c.bed.live_root(1) / "tmp/report.runs"
+        flag = c.bed.live_root(1) / "flags/report.runs"
         c.manifest("report", """
             service: report
             release: none
             place: {hosts: [host1]}
-            run: [/bin/sh, -c, "touch /tmp/report.runs; while [ -e /tmp/report.runs ]; do sleep 0.1; done"]
+            run: [/bin/sh, -c, "touch /flags/report.runs; while [ -e /flags/report.runs ]; do sleep 0.1; done"]
             schedule: "* * * * * *"
             upgrade: {drain: 1s}
             """)

@@ -85,11 +85,11 @@ class SecretsTest(AppsCluster):
 
 
 class HooksTest(AppsCluster):
-    # It notes each call. Files in /tmp make it wait or fail.
+    # It notes each call. Files in /flags make it wait or fail.
     HOOK = """#!/bin/sh
-echo "$1 $CLUSTERCTL_VERSION" >> "/tmp/$CLUSTERCTL_SERVICE.calls"
-while [ -e "/tmp/$CLUSTERCTL_SERVICE.wait" ]; do sleep 0.1; done
-[ ! -e "/tmp/$CLUSTERCTL_SERVICE.$1.fail" ] || { echo "no such table" >&2; exit 9; }
+echo "$1 $CLUSTERCTL_VERSION" >> "/flags/$CLUSTERCTL_SERVICE.calls"
+while [ -e "/flags/$CLUSTERCTL_SERVICE.wait" ]; do sleep 0.1; done
+[ ! -e "/flags/$CLUSTERCTL_SERVICE.$1.fail" ] || { echo "no such table" >&2; exit 9; }
 """
 
     def hooked(self, service, *versions):
@@ -104,23 +104,23 @@ while [ -e "/tmp/$CLUSTERCTL_SERVICE.wait" ]; do sleep 0.1; done
             self.c.release(service, version, {"bin/run": IDLE, "bin/hook": self.HOOK})
 
     def calls(self, service):
-        return self.c.bed.exec(3, "cat", f"/tmp/{service}.calls", check=False).stdout.splitlines()
+        return self.c.bed.exec(3, "cat", f"/flags/{service}.calls", check=False).stdout.splitlines()
 
     def test_each_hook_succeeds_once_per_version(self):
         c = self.c
         self.hooked("shop", "1", "2")
         c.run("deploy", "shop", "1")
         before = self.pids("shop")
-        c.bed.exec(3, "touch", "/tmp/shop.pre.fail")
+        c.bed.exec(3, "touch", "/flags/shop.pre.fail")
         failed = c.run("deploy", "shop", "2", check=3).stdout
         self.assertIn("pre_deploy failed: exit status 9", failed)
         self.assertIn("no such table", failed)
         self.assertEqual(self.pids("shop"), before)
 
-        c.bed.exec(3, "mv", "/tmp/shop.pre.fail", "/tmp/shop.post.fail")
+        c.bed.exec(3, "mv", "/flags/shop.pre.fail", "/flags/shop.post.fail")
         self.assertIn("post_deploy failed", c.run("deploy", "shop", "2", check=2).stdout)
         self.assertEqual(c.instances("shop")["shop/0"]["version"], "2")
-        c.bed.exec(3, "rm", "/tmp/shop.post.fail")
+        c.bed.exec(3, "rm", "/flags/shop.post.fail")
         for command in ("deploy", "shop", "2"), ("deploy", "shop", "2"), ("rollback", "shop"):
             c.run(*command)
         self.assertEqual(self.calls("shop"), ["pre 1", "post 1", "pre 2", "pre 2", "post 2", "post 2"])
@@ -128,7 +128,7 @@ while [ -e "/tmp/$CLUSTERCTL_SERVICE.wait" ]; do sleep 0.1; done
     def test_the_next_deploy_waits_for_the_hook_of_a_killed_one(self):
         c = self.c
         self.hooked("blog", "1")
-        c.bed.exec(3, "touch", "/tmp/blog.wait")
+        c.bed.exec(3, "touch", "/flags/blog.wait")
         with c.start("deploy", "blog", "1") as first:
             wait_for(lambda: self.calls("blog"), what="the hook")
             first.kill()
@@ -143,7 +143,7 @@ while [ -e "/tmp/$CLUSTERCTL_SERVICE.wait" ]; do sleep 0.1; done
 
         with c.start("deploy", "blog", "1") as second:
             self.assertTrue(any("waiting for pre_deploy" in line for line in second.stderr))
-            c.bed.exec(3, "rm", "/tmp/blog.wait")
+            c.bed.exec(3, "rm", "/flags/blog.wait")
             second.communicate()
         self.assertEqual(second.returncode, 0)
         self.assertEqual(self.calls("blog"), ["pre 1", "post 1"])
@@ -166,7 +166,7 @@ class JobsTest(AppsCluster):
             service: tick
             release: none
             place: {group: all, count: 1}
-            run: [/usr/bin/touch, /tmp/tick.ran]
+            run: [/usr/bin/touch, /flags/tick.ran]
             schedule: "* * * * * *"
             """)
         c.run("deploy", "tick", "1.0", check=64)
@@ -179,7 +179,7 @@ class JobsTest(AppsCluster):
             c.run(*command)
             self.assertNotIn("tick/0", str(c.registry_file(1)), command)
         self.assertEqual(self.hosts("tick"), [second])
-        wait_for(lambda: (c.bed.live_root(int(second[-1])) / "tmp/tick.ran").exists(), what=f"a run after {first}")
+        wait_for(lambda: (c.bed.live_root(int(second[-1])) / "flags/tick.ran").exists(), what=f"a run after {first}")
         c.run("retire", "tick", "--yes")
         self.assertEqual(glob.glob(c.live_path(int(second[-1]), "services/tick/instances/*/current")), [])
 

@@ -9,7 +9,7 @@ from serve_harness import Master
 
 # Its first attempt fails if it is shard 1, and every attempt waits for the file `go`.
 SHARD = """#!/bin/sh
-name=/tmp/NAME
+name=/flags/NAME
 echo "shard $*"
 if [ "$1" = 1 ] && mkdir "$name.failed" 2>/dev/null; then exit 3; fi
 touch "$name.begun.$1"
@@ -35,11 +35,11 @@ class BatchWork(SharedCluster):
 
     def marked(self, name, mark):
         return sorted(int(path.suffix[1:]) for host in range(1, self.HOSTS + 1)
-                      for path in (self.c.bed.live_root(host) / "tmp").glob(f"{name}.{mark}.*"))
+                      for path in (self.c.bed.live_root(host) / "flags").glob(f"{name}.{mark}.*"))
 
     def release_runs(self, name):
         for host in range(1, self.HOSTS + 1):
-            self.c.bed.exec(host, "touch", f"/tmp/{name}.go")
+            self.c.bed.exec(host, "touch", f"/flags/{name}.go")
 
     def results(self, name):
         return [one["job"].get("last_run") for one in self.c.instances(name).values()]
@@ -139,7 +139,7 @@ class JobFailover(FailureCase):
         self.assertEqual(master.act("cluster/rebalance", dry_run=True)["result"]["moves"], [])
         [missed] = self.missed_runs()
         self.assertIn("was lost with host3", missed)
-        self.c.bed.exec(1, "touch", "/tmp/sum.go")
+        self.c.bed.exec(1, "touch", "/flags/sum.go")
         self.c.run("start", "sum", "--now")
         self.assertEqual(self.missed_runs(), [])
 

@@ -355,7 +355,7 @@ class ChangeTest(Scenarios):
         self.breakable(user, "1.0.1")
         self.c.run("deploy", user, "1.0.1")
         self.given_up(user, 2)
-        self.c.bed.exec(2, f"rm /tmp/{user}")
+        self.c.bed.exec(2, f"rm /flags/{user}")
         self.c.release(user, "1.0.2")
         self.c.release(store, "1.1.0")
         deploy = functools.partial(self.c.run, "deploy", store, "1.1.0")
@@ -752,10 +752,10 @@ class ChangeTest(Scenarios):
         self.c.web("well", place="{hosts: [host1, host2]}")
         self.breakable("well")
         self.c.run("deploy", "well", "1.0.0")
-        self.c.bed.exec(2, "touch /tmp/well")
+        self.c.bed.exec(2, "touch /flags/well")
         self.c.run("signal", "KILL", "well/1")
         self.assertIn("well/1 unhealthy", self.c.run("sync").stdout)
-        self.c.bed.exec(2, "rm /tmp/well")
+        self.c.bed.exec(2, "rm /flags/well")
         self.c.wait_for(lambda: self.c.instances("well")["well/1"]["state"] == "ready", what="it is well again")
         self.assertEqual([one["state"] for one in self.c.endpoints("well")], ["ready", "unhealthy"])
         seen = {}
@@ -895,7 +895,7 @@ class ChangeTest(Scenarios):
         self.c.run("stop", "-y", f"{store}/1")
         self.breakable(user, "1.0.1")
         self.c.run("deploy", user, "1.0.1")
-        self.c.bed.exec(1, f"touch /tmp/{user}")
+        self.c.bed.exec(1, f"touch /flags/{user}")
         self.c.run("signal", "KILL", user, "--host", "host1")
         self.c.wait_for(lambda: self.c.instances(user)[f"{user}/0"]["state"] != "ready", what="it is down")
         pid = self.pids(user)[f"{user}/1"]
@@ -907,20 +907,20 @@ class ChangeTest(Scenarios):
         self.assert_named(store, user)
 
     def test_old_endpoints_are_kept_only_while_one_of_them_serves(self):
-        store, user = self.user_that_wants("pinned", "not exists('/tmp/pinned')")
+        store, user = self.user_that_wants("pinned", "not exists('/flags/pinned')")
         self.c.edit(store, "[host1]", "[host1, host2]")
         self.c.edit(store, "{main: auto}", "{main: 8199}")  # the same on both
         self.c.edit(store, "start-first", "stop-first")
         self.c.run("apply", "-y", store)
         self.c.run("stop", "-y", f"{store}/1")
-        self.c.bed.exec(1, "touch /tmp/pinned")
+        self.c.bed.exec(1, "touch /flags/pinned")
         self.c.run("start", f"{store}/1", check=2)
         self.assertEqual(len(self.c.endpoints(user)), 2)  # the others know the first store still
         self.assertEqual(len(set(self.confs(user).values())), 1)
         self.c.run("stop", "-y", f"{store}/0", check=None)
         self.assertEqual(len(self.c.endpoints(user)), 2)
         self.assert_named(store, user)
-        self.c.bed.exec(1, "rm /tmp/pinned")
+        self.c.bed.exec(1, "rm /flags/pinned")
         self.c.run("restart", f"{user}/0")
         self.c.run("start", f"{store}/0")
         self.assertEqual(len(self.c.endpoints(user)), 3)
@@ -1009,12 +1009,12 @@ class ChangeTest(Scenarios):
         self.assert_follows(store, user)
 
     def breakable(self, service, version="1.0.0"):
-        """A release whose processes end at once while /tmp/SERVICE exists on their host."""
-        self.c.release(service, version, crashes_if=f"exists('/tmp/{service}')")
+        """A release whose processes end at once while /flags/SERVICE exists on their host."""
+        self.c.release(service, version, crashes_if=f"exists('/flags/{service}')")
 
     def given_up(self, service, host=1):
         """Its instance there crashes until its shim starts it no more."""
-        self.c.bed.exec(host, f"touch /tmp/{service}")
+        self.c.bed.exec(host, f"touch /flags/{service}")
         self.c.run("signal", "KILL", service, "--host", f"host{host}")
         self.c.wait_for(lambda: self.c.instances(service)[f"{service}/0"]["state"] == "failed", what="given up")
 
@@ -1061,13 +1061,13 @@ class ChangeTest(Scenarios):
         store, user = self.store_with_users("refuses", "restart", "host2")
         before = self.confs(user)
         program = f"/opt/clusterctl/services/{user}/1.0.0/bin/server"
-        self.c.bed.exec(2, f"cp {program} /tmp/saved; chmod u+w {program}; echo '# by hand' >>{program}")
+        self.c.bed.exec(2, f"cp {program} /flags/saved; chmod u+w {program}; echo '# by hand' >>{program}")
         self.c.release(store, "1.1.0")
         self.c.run("deploy", store, "1.1.0", check=3)
         self.assertEqual(self.confs(user), before)
         self.c.run("-y", "stop", store, check=2)
         self.assertEqual(self.confs(user), before)
-        self.c.bed.exec(2, f"cat /tmp/saved >{program}; chmod 555 {program}")
+        self.c.bed.exec(2, f"cat /flags/saved >{program}; chmod 555 {program}")
         self.assertIn("its config follows", self.c.run("sync").stdout)
         self.assertNotEqual(self.confs(user), before)
 
@@ -1101,7 +1101,7 @@ class ChangeTest(Scenarios):
                 self.c.edit(user, "start_timeout: 15s", "start_timeout: 2s")
                 self.breakable(user, "1.0.1")
                 self.c.run("deploy", user, "1.0.1")
-                self.c.bed.exec(1, f"touch /tmp/{user}")
+                self.c.bed.exec(1, f"touch /flags/{user}")
                 self.c.run("signal", "KILL", user, "--host", "host1")
                 self.c.wait_for(lambda: self.c.instances(user)[f"{user}/0"]["state"] != "ready", what="it is down")
                 self.c.release(store, "1.1.0")
@@ -1120,9 +1120,9 @@ class ChangeTest(Scenarios):
 
     def test_a_dependant_that_does_not_come_up_stops_the_rest(self):
         store, user = self.store_with_users("stuck-dep", "restart")
-        self.c.release(user, "1.0.1", crashes_if="exists('/tmp/stuck-dep')")
+        self.c.release(user, "1.0.1", crashes_if="exists('/flags/stuck-dep')")
         self.c.run("deploy", user, "1.0.1")
-        self.c.bed.exec(1, "touch /tmp/stuck-dep")
+        self.c.bed.exec(1, "touch /flags/stuck-dep")
         manifest = os.path.join(self.c.inventory, f"services/{user}.yaml")
         with open(manifest) as file:
             text = file.read()
@@ -1138,7 +1138,7 @@ class ChangeTest(Scenarios):
         self.assertIn(f"{user}/0: is down, as it was before", self.c.run("deploy", store, "1.1.0", check=None).stderr)
         self.assertEqual(self.c.versions(store), ["1.1.0"])
         self.assert_follows(store, user)
-        self.c.bed.exec(1, "rm /tmp/stuck-dep")
+        self.c.bed.exec(1, "rm /flags/stuck-dep")
         self.c.run("restart", f"{user}/0")
         self.assertEqual(len(self.c.endpoints(user)), 3)
         self.assert_follows(store, user)

@@ -144,7 +144,7 @@ class PreStop(SharedCluster):
     """The hook notes its instance, its process, and whether its host still lists that process."""
 
     HOOK = ('grep -c "\\"main\\": *$PORT" /opt/clusterctl/registry/services/{{service}}.json | '
-            'sed "s|^|{{instance.name}} $CLUSTERCTL_PID |" >>/var/tmp/{{service}}; . /var/tmp/{{service}}.sh')
+            'sed "s|^|{{instance.name}} $CLUSTERCTL_PID |" >>/var/flags/{{service}}; . /var/flags/{{service}}.sh')
 
     def deploy(self, name, **keys):
         self.name = name
@@ -157,14 +157,14 @@ class PreStop(SharedCluster):
 
     def sabotage(self, script):
         for host in 1, 2, 3:
-            Path(self.c.bed.live_root(host), f"var/tmp/{self.name}.sh").write_text(script)
+            Path(self.c.bed.live_root(host), f"var/flags/{self.name}.sh").write_text(script)
 
     def hooks_of(self, *command, check=0):
         """The instances whose hooks have run. Each must have had its old process and its endpoint."""
         before = self.pids(self.name)
         self.done = self.c.run(*command, check=check)
         ran = []
-        for log in (Path(self.c.bed.live_root(host), "var/tmp", self.name) for host in (1, 2, 3)):
+        for log in (Path(self.c.bed.live_root(host), "var/flags", self.name) for host in (1, 2, 3)):
             ran += [line.split() for line in log.read_text().splitlines()] if log.exists() else []
             log.unlink(missing_ok=True)
         self.assertEqual(ran, [[name, str(before[name]), "1"] for name, *_ in ran])
@@ -186,7 +186,7 @@ class PreStop(SharedCluster):
         self.assertEqual(self.hooks_of("deploy", "quiet", "3", check=3), [0, 1], "not again in the undo")
         self.c.run("deploy", "quiet", "2")
         for host in 1, 2:
-            Path(self.c.bed.live_root(host), "var/tmp/quiet").unlink()
+            Path(self.c.bed.live_root(host), "var/flags/quiet").unlink()
         self.assertEqual(self.hooks_of("rollback", "quiet"), [])
         self.c.run("drain", "quiet/0")
         self.assertEqual(self.hooks_of("restart", "quiet/0"), [])

@@ -10,9 +10,9 @@ SERVICES = [f"s{number}" for number in range(1, 5)]
 # It leaves a mark of its start, and becomes ready once the host has the marks of MEET starts. So it fails unless
 # that many services start there together.
 MEETING = """#!/bin/sh
-[ -e "/tmp/broken-$CLUSTERCTL_SERVICE" ] && exit 1
-mkdir -p "/tmp/meeting-$ROUND" && touch "/tmp/meeting-$ROUND/$$"
-until [ "$(ls "/tmp/meeting-$ROUND" | wc -l)" -ge "$MEET" ]; do sleep 0.1; done
+[ -e "/flags/broken-$CLUSTERCTL_SERVICE" ] && exit 1
+mkdir -p "/flags/meeting-$ROUND" && touch "/flags/meeting-$ROUND/$$"
+until [ "$(ls "/flags/meeting-$ROUND" | wc -l)" -ge "$MEET" ]; do sleep 0.1; done
 touch "ready-$ROUND"
 exec sleep 100000
 """
@@ -67,17 +67,17 @@ class SideBySide(unittest.TestCase):
     def test_a_drain_exits_5_if_only_some_moves_fail(self):
         leaving = sorted(name.split("/")[0] for name, host in self.hosts().items() if host == "host1")
         for service in leaving:
-            self.c.bed.exec(2, "touch", f"/tmp/broken-{service}")
+            self.c.bed.exec(2, "touch", f"/flags/broken-{service}")
         self.assertFalse(self.c.json("drain", "host1", "--yes", "--parallel", 2, check=3)["drained"])
-        self.c.bed.exec(2, "rm", f"/tmp/broken-{leaving[1]}")
+        self.c.bed.exec(2, "rm", f"/flags/broken-{leaving[1]}")
         report = self.c.json("drain", "host1", "--yes", "--parallel", 2, check=5)
         self.assertEqual([(one["service"], one["done"]) for one in report["services"]],
                          [(leaving[0], False), (leaving[1], True)])
         self.assertTrue(report["drained"])
 
     def test_restart_ends_with_the_failure_and_finishes_the_others(self):
-        self.c.bed.exec(1, "touch", "/tmp/broken-s1")
-        self.c.bed.exec(2, "touch", "/tmp/broken-s1")
+        self.c.bed.exec(1, "touch", "/flags/broken-s1")
+        self.c.bed.exec(2, "touch", "/flags/broken-s1")
         report = self.c.json("restart", *SERVICES, "--parallel", 4, check=2)
         self.assertEqual(([one["instance"] for one in report["failures"]], report["done"]),
                          (["s1/0"], ["s2/0", "s3/0", "s4/0"]))
@@ -86,11 +86,11 @@ class SideBySide(unittest.TestCase):
 
 # After its first start, it becomes ready only if at most four instances are starting a second later.
 CROWD_SHY = """#!/bin/sh
-mkdir -p /tmp/starting; touch /tmp/starting/$$
-trap 'rm -f /tmp/starting/$$; exit' TERM
+mkdir -p /flags/starting; touch /flags/starting/$$
+trap 'rm -f /flags/starting/$$; exit' TERM
 sleep 1
-if [ ! -e has-run ] || [ "$(ls /tmp/starting | wc -l)" -le 4 ]; then
-  rm /tmp/starting/$$; touch has-run
+if [ ! -e has-run ] || [ "$(ls /flags/starting | wc -l)" -le 4 ]; then
+  rm /flags/starting/$$; touch has-run
   exec /usr/bin/python3 -S -c 'import os, socket
 server = socket.create_server(("", int(os.environ["PORT_MAIN"])))
 while True: server.accept()[0].close()'

@@ -82,8 +82,8 @@ class RollbackTest(Scenarios):
     def test_what_failed_on_a_host_is_not_gone_back_to(self):
         self.deployed("partly", place="{hosts: [host1, host2]}")
         self.c.edit("partly", "drain: 1s", "drain: 1s, max_failures: 1")
-        self.c.release("partly", "2.0.0", crashes_if="exists('/tmp/partly')")
-        self.c.bed.exec(2, "touch /tmp/partly")
+        self.c.release("partly", "2.0.0", crashes_if="exists('/flags/partly')")
+        self.c.bed.exec(2, "touch /flags/partly")
         self.c.run("deploy", "partly", "2.0.0", check=2)
         self.c.release("partly", "2.1.0")
         self.c.run("deploy", "partly", "2.1.0")

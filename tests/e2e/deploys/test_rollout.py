@@ -490,11 +490,11 @@ class PortsTest(Scenarios):
         self.c.release("killed", "1")
         self.c.run("deploy", "killed", "1")
         self.c.release("killed", "2", {"bin/server": SERVER.format(version="2", mode="good").replace(
-            "server = http", 'while os.path.exists("/tmp/wait"): __import__("time").sleep(0.1)\nserver = http', 1)})
-        self.c.bed.exec(1, "touch /tmp/wait")
+            "server = http", 'while os.path.exists("/flags/wait"): __import__("time").sleep(0.1)\nserver = http', 1)})
+        self.c.bed.exec(1, "touch /flags/wait")
         deploy = self.c.start("deploy", "killed", "2")
         self.c.wait_for(lambda: self.c.instances("killed")["killed/0"]["state"] == "starting", what="the start")
-        self.c.bed.exec(1, "pkill -KILL -f '[c]lusterctl-shim supervise'; rm /tmp/wait")
+        self.c.bed.exec(1, "pkill -KILL -f '[c]lusterctl-shim supervise'; rm /flags/wait")
         out, err = deploy.communicate()
         self.assertEqual(deploy.returncode, 0, out + err)
         self.assertEqual(self.c.versions("killed"), ["2"])
@@ -503,16 +503,16 @@ class PortsTest(Scenarios):
     def test_a_single_one_whose_socket_stays_open_is_restarted_without_being_called_down(self):
         self.service("queue", "{socket: true}")
         files = {"bin/server": SERVER.format(version="1", mode="good").replace(
-            "server = http", 'while os.path.exists("/tmp/slow"): __import__("time").sleep(0.1)\nserver = http', 1)}
+            "server = http", 'while os.path.exists("/flags/slow"): __import__("time").sleep(0.1)\nserver = http', 1)}
         self.c.release("queue", "1", files)
         self.c.run("deploy", "queue", "1")
-        self.c.bed.exec(1, "touch /tmp/slow")
+        self.c.bed.exec(1, "touch /flags/slow")
         restart = self.c.start("restart", "queue")
         self.c.wait_for(lambda: self.c.instances("queue")["queue/0"]["state"] == "starting", what="the restart")
         self.c.run("sync")
         told = self.c.registry_file(1)["services"]["queue"]["endpoints"]
         self.assertIsNone(restart.poll())
-        self.c.bed.exec(1, "rm /tmp/slow")
+        self.c.bed.exec(1, "rm /flags/slow")
         self.assertEqual([e["state"] for e in told + self.c.endpoints("queue")], ["ready", "ready"])
         out, err = restart.communicate()
         self.assertEqual(restart.returncode, 0, out + err)

@@ -19,7 +19,7 @@ def serve(name):
     server = socket.create_server(("", int(os.environ[name])))
     while True: server.accept()[0].close()
 _thread.start_new_thread(serve, ("PORT_CLIENT",))
-election = open("/tmp/election", "w")
+election = open("/flags/election", "w")
 fcntl.flock(election, fcntl.LOCK_EX)
 serve("PORT_QUORUM")
 """

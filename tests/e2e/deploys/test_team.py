@@ -270,11 +270,11 @@ class TwoOperators(TeamCase):
         colleague = self.checkout()
         with open(colleague / "services/fixed.yaml", "a") as file:
             file.write("env: {FIX: applied}\n")
-        self.service("slow", "env: {MODE: new}\nhealth: {start_timeout: 3m, ready: {exec: [test, -e, /tmp/ready]}}\n")
+        self.service("slow", "env: {MODE: new}\nhealth: {start_timeout: 3m, ready: {exec: [test, -e, /flags/ready]}}\n")
         slow = c.start("apply", "-y")
         wait_for(lambda: "slow" in c.run("lock", "show").stdout)
         self.assertIn("services/fixed.yaml", c.run("apply", "fixed", "-y", inventory=colleague).stderr)
-        c.bed.exec(1, "touch", "/tmp/ready")
+        c.bed.exec(1, "touch", "/flags/ready")
         said = slow.communicate(timeout=120)[1]
         self.assertEqual(slow.returncode, 0, said)
         self.assertIn("pushed the inventory to the masters: services/slow.yaml\n", said)
@@ -286,7 +286,7 @@ class Pipelines(TeamCase):
         super().setUpClass()
         cls.c.append("cluster.yaml", "\nkeep_releases: 3\n")
         cls.c.manifest("queued", f"service: queued\n{SLEEPER}"
-                       "hooks: {pre_deploy: [/bin/sh, -c, 'echo held; until [ -e /tmp/go ]; do sleep 0.1; done']}\n")
+                       "hooks: {pre_deploy: [/bin/sh, -c, 'echo held; until [ -e /flags/go ]; do sleep 0.1; done']}\n")
         cls.c.edit("queued", "{group: all, count: 2}", "{hosts: [host1]}")
         cls.c.web(place="{hosts: [host1]}", more="user: nobody\n")
         cls.c.run("bootstrap")
@@ -312,7 +312,7 @@ class Pipelines(TeamCase):
             self.assertIn("differs from the masters'", said())
             interrupt(jobs[2])
             self.assertEqual(jobs.pop(2).wait(60), 130)
-            self.c.bed.exec(1, "touch", "/tmp/go")
+            self.c.bed.exec(1, "touch", "/flags/go")
             self.assertEqual([job.wait(120) for job in jobs], [0] * 4)
         self.assertEqual([one["to"] for one in self.c.json("history", "queued")["entries"] if one["to"]], list("1245"))
         self.assertEqual(self.m.get("services/queued/releases")["releases"][0]["commit"]["id"], built)
@@ -321,7 +321,7 @@ class Pipelines(TeamCase):
 
     def test_one_that_waits_gets_the_new_manifest_and_needs_its_token_still(self):
         c, source = self.c, self.service("late", "env: {MODE: old}\n"
-                                         "health: {start_timeout: 3m, ready: {exec: [test, -e, /tmp/late]}}\n")
+                                         "health: {start_timeout: 3m, ready: {exec: [test, -e, /flags/late]}}\n")
         c.edit("late", "{group: all, count: 2}", "{hosts: [host1]}")
         tokens = [c.run("token", "add", name, "--role", "deploy", "--service", "late").stdout.strip() for name in "ab"]
         holder = c.start("deploy", "late", "1", "--from", sleeper(source, 1, "echo mode=$MODE"))
@@ -339,7 +339,7 @@ class Pipelines(TeamCase):
             c.run("token", "revoke", "b")
             wait_for(lambda: self.m.log().count("reloaded the inventory") > reloads and
                      ci.run("history", "late", check=None).returncode != 0, what="the edit and the revocation")
-            c.bed.exec(1, "touch", "/tmp/late")
+            c.bed.exec(1, "touch", "/flags/late")
             holder.communicate(timeout=120)
             self.assertEqual(jobs[0].wait(120), 0)
             wait_for(lambda: any("revoked" in (one["error"] or "") for one in self.m.get("operations")["operations"]))

@@ -56,7 +56,8 @@ class HostShares(NetworkCase):
                       ": >cgroup.subtree_control")
         self.service("app", 1, SLEEP, limits={"memory": "64M"})
         c.run("deploy", "app")
-        c.bed.exec(1, "cd /sys/fs/cgroup/clusterctl-*; mkdir -p app.0.1; printf 'oom 1\\noom_kill 1\\n' >app.0.1/memory.events")
+        c.bed.exec(1, "cd /sys/fs/cgroup/clusterctl-*; mkdir -p app.0.1;"
+                      "printf 'oom 1\\noom_kill 1\\n' >app.0.1/memory.events")
         wait_for(lambda: self.problems("out-of-memory"), what="the warning")
         c.run("signal", "KILL", "app/0", "--yes")
         wait_for(lambda: any(one["kind"] == "exit" for one in c.events()), what="the exit")
@@ -94,7 +95,8 @@ class HostShares(NetworkCase):
 
         def deploy_certificate(days):
             subprocess.run(f"""set -e; : >index; stamp() {{ date -ud "$1" +%Y%m%d%H%M%SZ; }}
-                openssl req -new -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=app -keyout key -out request
+                openssl req -new -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=app \\
+                  -keyout key -out request
                 openssl ca -batch -notext -config ca.conf -selfsign -keyfile key -in request -out {c.bed.addr(1)}.pem \\
                   -startdate $(stamp '-1 year') -enddate $(stamp '+{days} days')""",
                            shell=True, check=True, cwd=directory, capture_output=True)

@@ -84,14 +84,14 @@ class HostsTest(unittest.TestCase):
     def test_a_host_that_dies_during_the_deploy(self):
         c = self.cluster(3)
         self.deployed(c, place="{hosts: [host2, host3]}", start_timeout="60s")
-        c.bed.exec(2, "touch", "/tmp/wait")
+        c.bed.exec(2, "touch", "/flags/wait")
         slow = SERVER.format(version="1.1.0", mode="good").replace(
-            "server = http", 'while os.path.exists("/tmp/wait"): time.sleep(0.1)\nserver = http', 1)
+            "server = http", 'while os.path.exists("/flags/wait"): time.sleep(0.1)\nserver = http', 1)
         c.release("web", "1.1.0", {"bin/server": slow})
         process = c.start("deploy", "web", "1.1.0")
         wait_for(lambda: len(c.processes(2, "services/web/")) == 2, what="the new version starting on host2")
         c.bed.kill(3)
-        c.bed.exec(2, "rm", "/tmp/wait")
+        c.bed.exec(2, "rm", "/flags/wait")
         out, err = process.communicate(timeout=120)
         self.assertIn(process.returncode, (3, 4, 5), out + err)
         self.assertIn("host3", out + err)

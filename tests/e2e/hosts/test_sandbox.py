@@ -89,7 +89,8 @@ class Account(SandboxCase):
         c.run("deploy", "app")
         self.service("app", 1, run, ports={"main": 81})
         c.run("apply", "--yes")
-        self.assertEqual(self.shell("cd {{log_dir}}; stat -c %U current; cat own.log").split(), ["root", "started", "started"])
+        self.assertEqual(self.shell("cd {{log_dir}}; stat -c %U current; cat own.log").split(),
+                         ["root", "started", "started"])
         half = min(int(Path("/proc/sys/kernel", name).read_text()) for name in ("pid_max", "threads-max")) // 2
         self.assertLessEqual(int(self.shell("bash -c 'ulimit -Hu'")), half)
 
@@ -97,7 +98,8 @@ class Account(SandboxCase):
         c = self.cluster(1)
         c.bed.exec(1, "install -d -m 1777 /srv/drop; touch /tmp/socket")
         for level, command, advice in (("strict", "touch /srv/drop/x", "`sandbox: basic`"),
-                                       ("basic", "cat /tmp/socket", "`sandbox: off`"), ("off", "touch /srv/x", "`user`")):
+                                       ("basic", "cat /tmp/socket", "`sandbox: off`"),
+                                       ("off", "touch /srv/x", "`user`")):
             self.service("app", 1, ["/bin/sh", "-c", command], sandbox=level)
             self.assertRegex(c.run("deploy", "app", check=3).stdout, "exit status 1 .*" + advice)
 

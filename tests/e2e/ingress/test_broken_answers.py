@@ -36,7 +36,7 @@ class Handler(socketserver.StreamRequestHandler):
             return
         path = head[0][1]
         fault, moment = path.split("/")[1:3]
-        with open("/tmp/taken", "a") as file:
+        with open("/flags/taken", "a") as file:
             file.write(path + "\n")
         if moment not in ("unread", "early"):
             self.rfile.read(sum(int(line[1]) for line in head if line[0] == "content-length:"))
@@ -137,7 +137,7 @@ class TableCase(SiteCase):
         rows = list(map(Row._make, itertools.product(faults, moments, BODIES, protocols)))
         with concurrent.futures.ThreadPoolExecutor(16) as pool:
             visits = list(zip(rows, pool.map(self.ours, rows), pool.map(self.theirs, rows)))
-        taken = collections.Counter((self.c.bed.live_root(1) / "tmp/taken").read_text().split())
+        taken = collections.Counter((self.c.bed.live_root(1) / "flags/taken").read_text().split())
         wrong = []
         for row, ours, theirs in visits:
             runs = taken[path_of(row, "ours")], taken[path_of(row, "nginx")]

@@ -26,7 +26,7 @@ NEWER = "/usr/local/src"  # an empty directory that the containers see too
 WRITER = """
 import itertools, psycopg2.pool, threading, time
 def write():
-    log, pool = open(f"/var/tmp/rows-{time.time_ns()}", "a", buffering=1), None
+    log, pool = open(f"/var/flags/rows-{time.time_ns()}", "a", buffering=1), None
     for number in itertools.count(time.time_ns()):
         database = None
         try:
@@ -112,7 +112,7 @@ class PathTest(GuideCase):
 
     def acknowledged(self):
         """The time of each row."""
-        logs = [log for host in HOSTS for log in Path(self.c.bed.live_root(host), "var/tmp").glob("rows-*")]
+        logs = [log for host in HOSTS for log in Path(self.c.bed.live_root(host), "var/flags").glob("rows-*")]
         return {number: float(at) for log in logs for at, number in re.findall(r"(\S+) (\d{19})\n", log.read_text())}
 
     def check(self, step, began):

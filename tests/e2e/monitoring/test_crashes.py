@@ -86,15 +86,15 @@ class CoreTest(CrashCase):
         self.assertEqual(self.c.json("cores", "waits")["cores"], [])
 
     def test_cores_are_found_in_the_real_working_directory(self):
-        self.c.bed.exec(1, "mkdir", "-m", "777", "/srv/app", "/dev/shm/app")
+        self.c.bed.exec(1, "mkdir", "-m", "777", "/srv/app", "/run/app")
         for name, script, more in (("own", SLEEPS, "workdir: /srv/app\n"),
-                                   ("moves", "#!/bin/sh\ncd /dev/shm/app; echo up; exec sleep 999\n", "")):
+                                   ("moves", "#!/bin/sh\ncd /run/app; echo up; exec sleep 999\n", "")):
             self.assertNotIn("core", self.service(name, {"bin/run": script}, more).stderr)
             if not more:
                 self.await_output(name, "up")
             self.c.run("signal", "SEGV", name)
             self.assertNotIn("truncated", self.await_files(name)[0])
-        wait_for(lambda: not self.c.bed.exec(1, "find", "/srv/app", "/dev/shm/app", "-type", "f").stdout)
+        wait_for(lambda: not self.c.bed.exec(1, "find", "/srv/app", "/run/app", "-type", "f").stdout)
 
     def test_a_crash_report_is_also_found_in_the_log_directory(self):
         script = '#!/bin/sh\necho fatal >"$1/hs_err_pid$$.log"; echo up; exec sleep 999\n'

@@ -44,14 +44,14 @@ class GuideClientTest(SharedCluster):
         self.c.manifest("orders", f"""
             service: orders
             place: {{hosts: [host1]}}
-            run: [sh, -c, 'exec {" ".join(JAVA)} -Xmx64m -cp "{{{{release_dir}}}}" Orders >>/tmp/requests']
+            run: [sh, -c, 'exec {" ".join(JAVA)} -Xmx64m -cp "{{{{release_dir}}}}" Orders >>/flags/requests']
             """)
-        self.c.bed.exec(1, "install -m 666 /dev/null /tmp/requests")
+        self.c.bed.exec(1, "install -m 666 /dev/null /flags/requests")
         self.c.run("deploy", "orders", "1.0.0", "--from", str(classes))
 
     def requests(self):
         """One line for each finished request, with its attempts."""
-        return (self.c.bed.live_root(1) / "tmp/requests").read_text().split("\n")[:-1]
+        return (self.c.bed.live_root(1) / "flags/requests").read_text().split("\n")[:-1]
 
     def next_requests(self, seconds):
         start, count = len(self.requests()), seconds * RATE

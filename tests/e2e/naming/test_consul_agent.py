@@ -13,7 +13,7 @@ MEMBER = """#!/usr/bin/python3 -IS
 import http.server, os
 class Handler(http.server.BaseHTTPRequestHandler):
     def do_GET(self):
-        self.send_response(503 if self.path == "/primary" and not os.path.exists("/tmp/primary") else 200)
+        self.send_response(503 if self.path == "/primary" and not os.path.exists("/flags/primary") else 200)
         self.end_headers()
 class Server(http.server.ThreadingHTTPServer):
     def server_bind(self): http.server.socketserver.TCPServer.server_bind(self)
@@ -115,7 +115,7 @@ class AgentTest(SharedCluster):
             health: {ready: {http: "main:/"}}
             upgrade: {observe: 0s}""")
         self.c.release("db", "1", {"bin/run": MEMBER})
-        self.c.bed.exec(2, "touch", "/tmp/primary")
+        self.c.bed.exec(2, "touch", "/flags/primary")
         self.c.run("deploy", "db", "1")
         wait_for(lambda: nodes_in(self.get("health/service/db")) == ["host2"], what="the primary")
         self.assertEqual(nodes_in(self.get("health/service/db?tag=replica")), ["host1"])
@@ -125,8 +125,8 @@ class AgentTest(SharedCluster):
                 return reply.status == 200 and [one["Service"]["Tags"] for one in reply.json]
 
             wait_for(lambda: tags() == [["replica"], ["primary"]], what="the master's tags")
-            self.c.bed.exec(2, "rm", "/tmp/primary")
-            self.c.bed.exec(1, "touch", "/tmp/primary")
+            self.c.bed.exec(2, "rm", "/flags/primary")
+            self.c.bed.exec(1, "touch", "/flags/primary")
             wait_for(lambda: tags() == [["primary"], ["replica"]], what="the master's new tags")
         wait_for(lambda: nodes_in(self.get("health/service/db")) == ["host1"], what="the new primary")
 

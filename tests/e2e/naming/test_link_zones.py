@@ -10,7 +10,7 @@ SERVER = """#!/usr/bin/python3 -S
 import _thread, os, socket
 def serve(client):
     with client:
-        if client.recv(9) and not os.path.exists("/tmp/sick"):
+        if client.recv(9) and not os.path.exists("/flags/sick"):
             client.sendall(os.environ["CLUSTERCTL_HOST"].encode())
 server = socket.create_server(("", int(os.environ["PORT"])))
 while True: _thread.start_new_thread(serve, (server.accept()[0],))
@@ -53,7 +53,7 @@ class LinkZones(SharedCluster):
         self.c.run("start", "index/0")
         wait_for(lambda: self.answers(1) == {"host1": 1}, what="the return to the zone")
 
-        self.c.bed.exec(1, "touch", "/tmp/sick")
+        self.c.bed.exec(1, "touch", "/flags/sick")
         failed = self.answers(200)["failed"]
         self.assertIn(failed, range(1, 20))
         wait_for(lambda: self.link_of_host1()["failed"] == failed, what="the count of failed connections")

@@ -12,13 +12,13 @@ import os, socket
 server, leak = socket.create_server(("", int(os.environ["PORT"]))), None
 server.settimeout(0.1)
 while True:
-    if os.path.exists("/tmp/leak") and not leak:
-        os.remove("/tmp/leak")
+    if os.path.exists("/flags/leak") and not leak:
+        os.remove("/flags/leak")
         leak = b"x" * 60_000_000
     try:
         with server.accept()[0] as client:
             client.recv(999)
-            client.sendall(b"HTTP/1.0 %d x\\r\\n\\r\\n" % (503 if os.path.exists("/tmp/busy") else 200))
+            client.sendall(b"HTTP/1.0 %d x\\r\\n\\r\\n" % (503 if os.path.exists("/flags/busy") else 200))
     except OSError:
         pass
 """
@@ -42,7 +42,7 @@ import os, signal, socket, time
 server = socket.socket(fileno=3)
 def end(*_):
     server.shutdown(socket.SHUT_RDWR)
-    while os.path.exists("/tmp/linger"): open("/tmp/has-shut-down", "w").close(), time.sleep(0.05)
+    while os.path.exists("/flags/linger"): open("/flags/has-shut-down", "w").close(), time.sleep(0.05)
     os._exit(0)
 signal.signal(signal.SIGTERM, end)
 socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM).sendto(b"READY=1", os.environ["NOTIFY_SOCKET"])
@@ -60,7 +60,7 @@ naming.send(json.dumps({"watch": sys.argv[1]}).encode() + b"\\n")
 endpoint = json.loads(naming.makefile().readline())["endpoints"][0]
 print("watching")
 while True:
-    if os.path.exists("/tmp/call"):
+    if os.path.exists("/flags/call"):
         with socket.create_connection((endpoint["address"], endpoint["ports"]["main"])) as server:
             server.sendall(b"GET / HTTP/1.0\\r\\n\\r\\n")
             while server.recv(999): pass
@@ -82,14 +82,14 @@ class WithMaster(FailureCase):
         deploy(c, "rpc", REPLICA, self.REPLICAS + 'health: {ready: {http: "main:/", interval: 200ms, timeout: 1m}}')
         pids = {name: one["pid"] for name, one in c.instances("rpc").items()}
         self.master()
-        c.bed.exec(2, "touch", "/tmp/busy")
+        c.bed.exec(2, "touch", "/flags/busy")
         for host in 3, 2:  # its own host must not override the registry
             self.await_seen(host, "rpc", "host1 ready", "host2 unhealthy")
         self.assertRegex(c.run("status", "rpc").stdout, r"rpc/1.* fails its readiness check: HTTP/1.0 503")
-        c.bed.exec(1, "touch", "/tmp/busy")
+        c.bed.exec(1, "touch", "/flags/busy")
         self.await_seen(3, "rpc", "host1 ready", "host2 ready")
         for host in 1, 2:
-            c.bed.exec(host, "rm", "/tmp/busy")
+            c.bed.exec(host, "rm", "/flags/busy")
         wait_for(lambda: not c.json("status", "rpc")["problems"], what="the end of the lapses")
         self.assertEqual({name: one["pid"] for name, one in c.instances("rpc").items()}, pids)
 
@@ -99,7 +99,7 @@ class WithMaster(FailureCase):
                self.REPLICAS + "user: root\nhealth: {ready: {tcp: main}}\nrestart: {memory: {above: 40M, for: 1s}}")
         master = self.master()
         for host in 1, 2:
-            c.bed.exec(host, "touch", "/tmp/leak")
+            c.bed.exec(host, "touch", "/flags/leak")
 
         def published():
             return re.findall(r"(cache/\d): published as (\w+), because it (is to restart|is ready)", master.log())
@@ -145,13 +145,13 @@ class WithoutMaster(SharedCluster):
         c.run("start", "api")
         self.assertEqual(answer(), "1")
         c.release("api", "2", {"bin/run": SHUTTING_DOWN})
-        c.bed.exec(1, "touch", "/tmp/linger")
+        c.bed.exec(1, "touch", "/flags/linger")
         with c.start("deploy", "api", "2") as upgrade:
             try:
-                wait_for(lambda: c.bed.exec(1, "test", "-e", "/tmp/has-shut-down", check=False).returncode == 0)
+                wait_for(lambda: c.bed.exec(1, "test", "-e", "/flags/has-shut-down", check=False).returncode == 0)
                 wait_for(lambda: answer() == "2", what="an answer while the old process ends")
             finally:
-                c.bed.exec(1, "rm", "/tmp/linger")
+                c.bed.exec(1, "rm", "/flags/linger")
             upgrade.communicate()
         self.assertEqual((upgrade.returncode, answer()), (0, "2"))
 
@@ -165,7 +165,7 @@ class WithoutMaster(SharedCluster):
         self.assertRegex(c.run("retire", "calc", "--yes", check=77).stderr,
                          r"watcher on the naming socket: caller/0 \(\S+, pid \d+\) on host2")
 
-        c.bed.exec(2, "touch", "/tmp/call")
+        c.bed.exec(2, "touch", "/flags/call")
         short = wait_for(lambda: [one for one in c.json("clients", "calc", "--for", "2s")["clients"] if not one["pid"]
                                   and one["connections"] > 2], what="short connections")
         self.assertEqual([(one["host"], one["connected_to"], one["port"]) for one in short],

@@ -288,10 +288,10 @@ class ThreeHosts(RegistryTest):
         c.web("web")
         server = SERVER.format(version="1.0.0", mode="good")
         c.release("web", "1.0.0", {"bin/server": server.replace(
-            "import", "import os\nif os.path.exists('/tmp/sick'): raise SystemExit('sick')\nimport", 1)})
+            "import", "import os\nif os.path.exists('/flags/sick'): raise SystemExit('sick')\nimport", 1)})
         c.run("deploy", "web", "1.0.0")
         for host in (1, 2):
-            c.bed.exec(host, "touch", "/tmp/sick")
+            c.bed.exec(host, "touch", "/flags/sick")
         done = c.run("restart", "web", "--without-quorum", check=2)
         self.assertRegex(done.stdout, r"0 of 2 instances done in .*, 1 failed, 1 not attempted")
         self.assertEqual(c.instances("web", check=None)["web/1"]["state"], "ready")

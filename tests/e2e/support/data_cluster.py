@@ -29,9 +29,9 @@ class DataCluster(SharedCluster):
 
     def start_waiting_command(self, service, *options):
         """A one-off command on host1. The returned function ends it."""
-        flag = self.c.bed.live_root(1) / f"tmp/{service}.waits"
+        flag = self.c.bed.live_root(1) / f"flags/{service}.waits"
         process = self.c.start("run", service, *options, "--", "/bin/sh", "-c",
-                               f"touch /tmp/{flag.name}; while [ -e /tmp/{flag.name} ]; do sleep 0.1; done")
+                               f"touch /flags/{flag.name}; while [ -e /flags/{flag.name} ]; do sleep 0.1; done")
         wait_for(flag.exists, what="the command")
 
         def end():

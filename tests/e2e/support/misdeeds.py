@@ -10,13 +10,15 @@ from network_harness import NetworkCase
 SOURCE = Path(__file__).with_suffix(".c")
 ATTEMPTS = set(re.findall(r'report\("(.+?)"', SOURCE.read_text("utf-8")))
 HARMLESS = {"write its own directory", "write /tmp", "open a TCP socket"}
-DENIED_BY_BASIC = {"read the host's /tmp", "read the host's /var/tmp", "read the host's /dev/shm", "read a command line"}
+DENIED_BY_BASIC = {"read the host's /tmp", "read the host's /var/tmp", "read the host's /dev/shm",
+                   "read a command line"}
 # A kernel may deny these to every user.
 OF_THE_KERNEL = {"unshare a user namespace", "clone a user namespace", "io_uring", "keyring", "perf event",
                  "userfaultfd", "bpf", "rare socket family"}
 SLEEP = ["/bin/sleep", "9999"]
 TARGETS = """set -e; umask 0; install -d -m 1777 /srv/drop /srv/disk /home/plain/drop; mount -t tmpfs disk /srv/disk
-chmod 755 /home/plain; for file in /tmp/neighbor /var/tmp/neighbor /dev/shm/neighbor /srv/drop/neighbor /home/plain/notes
+chmod 755 /home/plain
+for file in /tmp/neighbor /var/tmp/neighbor /dev/shm/neighbor /srv/drop/neighbor /home/plain/notes
 do echo card-4711 >$file; done"""
 
 
@@ -33,7 +35,8 @@ class MisdeedsCase(NetworkCase):
     def what_works(self, **keys):
         """For the service's program, which must agree with a command of `run`."""
         self.service("app", 1, ["/bin/sh", "-ec", "/opt/misdeeds $PWD >works; touch ready-$$; exec sleep 9999"],
-                     stateful=False, health={"ready": {"exec": ["/bin/sh", "-c", "test -e ready-$CLUSTERCTL_PID"]}}, **keys)
+                     health={"ready": {"exec": ["/bin/sh", "-c", "test -e ready-$CLUSTERCTL_PID"]}},
+                     stateful=False, **keys)
         self.c.run("deploy", "app")
         of_program = self.c.run("run", "app", "--", "cat", "works").stdout
         self.assertEqual(self.c.run("run", "app", "--", "/opt/misdeeds", "{{data_dir}}").stdout, of_program)

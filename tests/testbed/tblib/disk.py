@@ -26,6 +26,7 @@ COPIED = ("alternatives", "ld.so.cache", "ld.so.conf", "ld.so.conf.d", "login.de
 DIRECTORIES = {
     "dev": 0o755, "proc": 0o555, "sys": 0o555, "run": 0o755, "tmp": 0o1777, "usr": 0o755, "mnt": 0o755,
     "opt": 0o755, "srv": 0o755, "home": 0o755, "root": 0o700, "var": 0o755, "var/tmp": 0o1777,
+    "flags": 0o1777, "var/flags": 0o1777,
     "var/log": 0o755, "var/lib": 0o755, "var/lib/sudo": 0o700, "var/cache": 0o755, "var/mail": 0o755,
     "var/spool": 0o755, "var/spool/cron": 0o755, "etc": 0o755, "etc/cron.d": 0o755,
     "etc/network": 0o755, "etc/pam.d": 0o755, "etc/ssh": 0o755, "etc/ssl": 0o755,

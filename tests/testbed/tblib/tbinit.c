@@ -291,6 +291,7 @@ static void mountHost(const char* boot_id) {
   mountProc(boot_id);
   enterRoot();
   nftw("/tmp", removeBelow, 16, FTW_DEPTH | FTW_PHYS | FTW_MOUNT);
+  nftw("/flags", removeBelow, 16, FTW_DEPTH | FTW_PHYS | FTW_MOUNT);
 }
 
 /* ---- init --------------------------------------------------------------------------------------
