@@ -15,8 +15,8 @@ from figures import Figure, median, times
 
 from . import processes
 from .record import Record, wait_for
-from .supervisors import (PEERS, Daemontools, Floor, Ours, OursLarge, Runit, RunitReadable,
-                          S6, S6Readable)
+from .supervisors import (PEERS, Daemontools, Floor, Ours, OursBasic, OursLarge, OursStrict, Runit,
+                          RunitReadable, S6, S6Readable)
 
 NAME = "supervisor"
 ABOUT = "restart, memory, cold start, idle, log capture: the shim, a floor program and four others"
@@ -188,13 +188,13 @@ def steady_round(site, supervisor, record, seen, number):
     supervisor.stop()
 
 
-def measure_steady(site):
+def measure_steady(site, kinds):
     """name → Steady. The rounds of all supervisors alternate: the machine has other work too."""
     layout = [f"svc-{i:03}" for i in range(SERVICES)]
     found = {}
     with contextlib.ExitStack() as stack:
         prepared = []
-        for kind in [Floor, Ours, OursLarge, *installed(PEERS)]:
+        for kind in kinds:
             progress(f"{kind.name}: {SERVICES} services laid out")
             prepared.append(stack.enter_context(site.prepared(kind, "steady", layout)))
             found[kind.name] = Steady()
@@ -206,7 +206,7 @@ def measure_steady(site):
 
 
 def steady_figures(site):
-    found = measure_steady(site)
+    found = measure_steady(site, [Floor, Ours, OursLarge, *installed(PEERS)])
     ours, floor = found["ours"], found["floor"]
     large = found["ours, 1 MiB each"]
     peers = {k.name: found[k.name] for k in installed(PEERS)}
@@ -233,6 +233,16 @@ def steady_figures(site):
         Figure(f"idle CPU in {site.plan.idle:.0f} s", "ticks", ours.idle[1], floor.idle[1],
                of_peers(lambda s: s.idle[1]), "0", 0),
     ]
+
+
+def sandbox_figures(site):
+    peers = installed([Daemontools])
+    found = measure_steady(site, [Floor, Ours, OursBasic, OursStrict, *peers])
+    others = {kind.name: median(found[kind.name].restart) for kind in [Ours, *peers]}
+    return [Figure(f"restart after SIGKILL, sandbox {kind.sandbox}", "ms",
+                   median(found[kind.name].restart), median(found["floor"].restart), others,
+                   "daemontools", others.get(Daemontools.name), notes=[spread(found[kind.name].restart)])
+            for kind in (OursBasic, OursStrict)]
 
 
 def spread(values):
@@ -360,7 +370,8 @@ def logs_figures(site):
 # ---- all -----------------------------------------------------------------------------------------
 
 
-PARTS = {"steady": steady_figures, "crash": crash_figures, "logs": logs_figures}
+PARTS = {"steady": steady_figures, "sandbox": sandbox_figures, "crash": crash_figures,
+         "logs": logs_figures}
 
 
 def measured(part, measure, site):

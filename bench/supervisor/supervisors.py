@@ -290,4 +290,22 @@ class OursLarge(Ours):
     ballast = 1 << 20
 
 
+class OursBasic(Ours):
+    """As an account without privileges, in a sandbox that shows the record."""
+
+    name = "ours, basic"
+    sandbox = "basic"
+
+    def spec(self, name, generation, digest):
+        record = self.service_environment["BENCH_RECORD"]
+        os.chmod(record, 0o666)
+        return {**super().spec(name, generation, digest), "user": "nobody", "sandbox": self.sandbox,
+                "mounts": [{"host": record, "inside": record, "read_only": False}]}
+
+
+class OursStrict(OursBasic):
+    name = "ours, strict"
+    sandbox = "strict"
+
+
 PEERS = (Runit, S6, Daemontools, Supervisord)

@@ -78,6 +78,13 @@ check "a service gets its own account" cluster deploy greedy
 echo 1000 >"/proc/$(pgrep -u "$(grep -o '^cc-greedy-[^:]*' /etc/passwd)")/oom_score_adj" && echo f >/proc/sysrq-trigger
 check "status names a kill for the host's memory" sh -c './clusterctl status greedy | grep "out of memory"'
 
+printf '%s\n' 'service: pool' 'place: {hosts: [localhost]}' 'release: none' 'sandbox: strict' 'limits: {memory: 32M}' \
+  "run: [sh, -c, 'tail /dev/zero & exec sleep 400000']" >inventory/services/pool.yaml
+check "a service runs in a strict sandbox" cluster deploy pool
+check "the kill of a worker for memory is a problem" timeout 120 sh -c \
+  'until ./clusterctl -o json status pool | grep -q out-of-memory; do sleep 1; done'
+check "that service is retired" cluster retire pool --yes
+
 . ./containers.sh
 . ./rootless.sh
 postgresql_before_reboot

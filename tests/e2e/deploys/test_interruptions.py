@@ -195,6 +195,7 @@ class InterruptionTest(InterruptionCase):
             self.assertIn("host1: its shim did not run, and was started", self.c.run(*command).stderr)
         # The shim ends first: its binary may have been replaced, and then takes up space until it does.
         self.c.bed.exec(VICTIM, fall.kill + "; while pgrep -f '^clusterctl-shim '; do :; done")
+        self.c.use_up_reserve(VICTIM)
         full = DiskFull(self.c)
         subprocess.run(full.command(), shell=True, check=True)
         self.addCleanup(full.mend)

@@ -201,6 +201,7 @@ class Sudoku(unittest.TestCase):
         for host in 1, 2, 3:
             c.bed.exec(host, "touch", "/etc/poison")
         c.run("signal", "KILL", SOLVER, "--yes")
+        c.use_up_reserve(3)
         c.bed.exec(3, "cat /dev/zero >/opt/clusterctl/filler", check=False)
         wait_for(lambda: all(one["state"] != "ready" for one in c.instances(SOLVER).values()), what="the outage")
 

@@ -629,6 +629,7 @@ class FiveHosts(RegistryTest):
 
 class FullDisk(RegistryTest):
     def fill(self, cluster, host):
+        cluster.use_up_reserve(host)
         filler = os.path.join(cluster.live_path(host), "filler")
         with open(filler, "wb", buffering=0) as file:
             try:
@@ -640,6 +641,7 @@ class FullDisk(RegistryTest):
 
     def shrink(self, cluster, host):
         """Puts what its shim keeps on a disk of its own, a small one."""
+        cluster.use_up_reserve(host)
         kept, shim = "/tmp/kept", "/opt/clusterctl/shim"
         cluster.bed.exec(host, "sh", "-c", f"cp -a {shim} {kept} && mount -t tmpfs -o size=$(($(du -sk {kept} | cut -f1) + 512))k tmpfs {shim} && cp -a {kept}/. {shim}")
         cluster.bed.exec(host, "pkill", "-9", "-f", "clusterctl-shim supervise")

@@ -334,6 +334,10 @@ class Cluster:
     def live_path(self, host, *parts):
         return os.path.join(self.bed.live_root(host), "opt/clusterctl", *parts)
 
+    def use_up_reserve(self, host):
+        """For good, so that the shim has nothing to fall back on when its disk is full."""
+        self.bed.exec(host, "cd /opt/clusterctl/shim && rm -rf reserve && touch reserve")
+
     def registry_file(self, host):
         with open(self.live_path(host, "registry/registry.json")) as file:
             return json.load(file)
