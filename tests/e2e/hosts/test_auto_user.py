@@ -26,7 +26,8 @@ class AutoUserTest(NetworkCase):
         pid = c.instances()["db/0"]["pid"]
         for path in f"{INSTANCE}/log/current", f"{INSTANCE}/data/sub/starts", f"/proc/{pid}/environ":
             c.run("run", "db", "--", "cat", path)
-            self.assertIn("Permission denied", c.run("run", "shop-web", "--", "cat", path, check=None).stderr)
+            self.assertIn("No such file" if path.startswith("/proc") else "Permission denied",
+                          c.run("run", "shop-web", "--", "cat", path, check=None).stderr)
         self.assertTrue(c.json("plan")["empty"])
         self.assertEqual([one for one in c.json("doctor")["findings"] if one["check"] == "user"], [])
 

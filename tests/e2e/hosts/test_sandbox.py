@@ -91,8 +91,14 @@ class Account(SandboxCase):
         c.run("apply", "--yes")
         self.assertEqual(self.shell("cd {{log_dir}}; stat -c %U current; cat own.log").split(),
                          ["root", "started", "started"])
-        half = min(int(Path("/proc/sys/kernel", name).read_text()) for name in ("pid_max", "threads-max")) // 2
-        self.assertLessEqual(int(self.shell("bash -c 'ulimit -Hu'")), half)
+
+    def test_it_gets_half_of_the_processes_of_the_host(self):
+        c = self.cluster(1)
+        c.bed.exec(1, "echo 2000 >/run/pid_max; mount --bind /run/pid_max /proc/sys/kernel/pid_max")
+        for limits, expected in ({"nofile": 99}, "1000"), ({"nproc": 1500}, "1500"):
+            self.service("app", 1, SLEEP, limits=limits)
+            c.run("deploy", "app")
+            self.assertEqual(self.shell("bash -c 'ulimit -u'"), expected)
 
     def test_a_denied_start_names_the_key_that_lifts_it(self):
         c = self.cluster(1)
