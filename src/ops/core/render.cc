@@ -108,6 +108,7 @@ void encodeManifest(const Inventory& inventory, const Manifest& manifest,
   spec.data_of = manifest.data_of.str();
   spec.primary_probe = manifest.primary_probe;
   spec.capabilities = manifest.capabilities;
+  spec.confined = !manifest.team.empty();
   spec.container = manifest.container;
   if (const ServiceName application = inventory.accountOwnerOf(manifest);
       manifest.container && application != manifest.service)

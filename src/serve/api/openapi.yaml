@@ -143,7 +143,7 @@ paths:
         Needs the role deploy. The body is one line of JSON (UploadHeader). With `files_follow`, the content of each
         regular file follows in the order of the list. The answer has the events `progress` (Progress), `ping` and
         `end`. `end` is an Error, or has `stored`, which is false if the master needs the files. It then
-        also has `known_files`, for the next header.
+        also has `known_files`, for the next header. A team first sends a line with the `settings` of its command.
       parameters: [{$ref: "#/components/parameters/name"}, {name: version, in: path, required: true, schema: {type: string}}]
       requestBody: {required: true, content: {application/octet-stream: {}}}
       responses:
@@ -580,14 +580,19 @@ components:
         idempotency_key: {type: string, maxLength: 200, description: It counts on all masters}
         settings:
           type: object
-          description: For a deploy with a token from `token add --settings`; at most 1 MiB
-          required: [format, cluster, manifest, templates, variables]
+          description: >-
+            For a deploy with a token from `token add --settings`: `manifest` and `variables`, at most 1 MiB. For a
+            team's deploy, plan or apply: `team`, `manifests` and `secrets`, at most 4 MiB.
+          required: [format, cluster, templates]
           properties:
             format: {type: integer, enum: [1]}
             cluster: {type: string}
             manifest: {type: string, description: YAML without `build`; at most 128 KiB}
             templates: {type: object, additionalProperties: {type: string}}
             variables: {type: object, additionalProperties: {type: string}, description: Digests of those of cluster.yaml}
+            team: {type: string}
+            manifests: {type: array, items: {type: string}, description: YAML without `build` and the sources of secrets}
+            secrets: {type: object, description: "The values by process, and then by name"}
             commit: {type: [object, "null"]}
     UploadHeader:
       type: object
@@ -629,6 +634,7 @@ components:
         cluster: {type: string}
         services: {type: array, items: {type: string}, description: The names and patterns to which the token is limited}
         settings: {type: boolean, description: Whether its deploys may bring their own settings}
+        team: {type: string, description: The team to which the token is limited; may be empty}
         token: {type: string, description: Only in the answer to POST}
     State: {enum: [stopped, starting, ready, unhealthy, stopping, backoff, failed]}
     Condition:

@@ -8,7 +8,7 @@ import time
 import unittest
 
 from ci_runner import Runner
-from harness import SharedCluster
+from harness import SharedCluster, wait_for
 from serve_harness import Master
 
 SHIFTED_CLOCK = """
@@ -100,6 +100,16 @@ class AccessTest(SharedCluster):
             self.assertNotIn("typed-", text)
         self.assertNotIn("typed-", json.dumps(self.master.get("timeline", all="true", since="1h")))
 
+    def test_oncall_repeats_a_job_but_passes_no_arguments(self):
+        self.describe("report", user="nobody", run=["/bin/echo", "reported"], schedule="0 0 1 1 *")
+        self.c.run("deploy", "report")
+        pager = self.holder("repeater", "oncall", "report")
+        pager.run("start", "report", "--now")
+        wait_for(lambda: "reported" in self.c.run("logs", "report").stdout, what="the run")
+        pager.run("start", "report", "--now", "--", "typed-4", check=77)
+        self.assertIn("refused token repeater", self.master.log())
+        self.assertNotIn("typed-4", self.master.log() + json.dumps(self.audit()))
+
     def test_a_tokens_rollback_does_not_restore_root(self):
         self.describe("hardened", user="nobody")
         self.c.run("apply", "hardened", "--yes")
@@ -137,6 +147,18 @@ class AccessTest(SharedCluster):
         self.assertEqual([days_until(one["until"]) for one in (slow, fast)], [2, 2])
         for silence in fast, slow:
             ask(240, "alerts", "unsilence", silence["id"])
+
+
+class ExecAuditTest(SharedCluster):
+    HOSTS = 1
+
+    def test_a_killed_exec_is_in_the_audit(self):
+        self.c.run("token", "add", "first")
+        with self.c.start("exec", "host1", "--", "sleep", "8888") as killed:
+            wait_for(lambda: self.c.processes(1, "^sleep 8888"), what="the command")
+            killed.kill()
+        wait_for(lambda: "exec" in [one["action"] for one in self.c.json("history", "--cluster")["entries"]],
+                 what="its entry")
 
 
 class BackupSecretsTest(SharedCluster):

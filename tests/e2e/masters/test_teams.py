@@ -228,18 +228,20 @@ class HandoverTest(ForegroundCase):
         self.assertEqual(len(self.audit("handover")), 3)
 
 
-class InstalledTest(TeamsCase):
-    def install(self):
-        self.c.run("serve", "--install", timeout=600)
-
+class SurvivalTest(TeamsCase):
     def config_of(self, team, service):
         return team.run("run", service, "--", "/bin/cat", "{{conf_dir}}/app.conf").stdout
 
+    def start_master(self):
+        master = self.enterContext(Master(self.c))
+        master.await_leader()
+        self.url = master.url
+        return master
+
     def test_a_teams_service_outlasts_the_platforms_commands_and_its_masters(self):
         c = self.c
-        c.append("cluster.yaml", "serve: {listen: '0.0.0.0:8470', behind_proxy: true, down_after: 3s}\n")
-        self.install()
-        self.url = self.enterContext(c.forwarded(1, 8470))
+        c.append("cluster.yaml", "serve: {down_after: 3s}\n")
+        first = self.start_master()
         teams = {"search-web": self.team(), "shop": self.team("shop")}
         for service, team in teams.items():
             for edit in "12":
@@ -248,15 +250,26 @@ class InstalledTest(TeamsCase):
                               ports={"main": {"socket": True}}, failover={"after": "1s"})
                 team.run("deploy", service)
         before = [self.pids(service) for service in teams]
+        for service, team in teams.items():
+            self.assertEqual(self.config_of(team, service), f"{service} 2")
+        first.stop()
 
         self.describe("front", place={"hosts": ["host1"]}, connect={"search": "search-web"})
         c.run("deploy", "front")
-        c.run("apply", "--yes")
-        c.run("sync")
-        self.install()
+        for words in ["apply", "--yes"], ["sync"], ["serve", "--install"], ["serve", "--uninstall"]:
+            c.run("--lock-wait", "1m", *words, timeout=600)
         self.assertEqual([self.pids(service) for service in teams], before)
-        for service, team in teams.items():
-            self.assertEqual(self.config_of(team, service), f"{service} 2")
+
+        # A master that has never seen the team's files
+        self.start_master()
+        team = teams["search-web"]
+        team.variables["CLUSTERCTL_SERVER"] = self.url
+        lost = c.instances("search-web")["search-web/0"]["host"]
+        c.bed.kill(int(lost[4:]))
+        wait_for(lambda: [one["host"] != lost for one in c.endpoints("search-web")] == [True], seconds=120,
+                 what="the failover")
+        team.run("--lock-wait", "1m", "rollback", "search-web", "--skip-unreachable")
+        self.assertEqual(self.config_of(team, "search-web"), "search-web 1")
 
 
 if __name__ == "__main__":

@@ -19,6 +19,8 @@ bool allows(const Principal& token, std::string_view line) {
   Inventory inventory;
   for (const char* name : {"search-api", "search-db", "web", "clusterctl-ingress"})
     inventory.services[ServiceName(name)].service = ServiceName(name);
+  inventory.teams["search"] = {
+      .name = "search", .included = {"search-*"}, .excluded = {"search-db"}};
   const std::vector<std::string_view> parts = splitAt(line, " ");
   CommandCall call;
   for (const std::string_view word : splitAt(parts.front(), "_")) call.words.emplace_back(word);
@@ -71,6 +73,24 @@ TEST_CASE("access: services limit every role, and may be patterns") {
           "alerts_silence 1h", "alerts_silence 1h --service=search-api --service=web"})
       CHECK_MESSAGE(!allows(token, line), line);
   }
+}
+
+TEST_CASE("access: only a team's deploy token plans, applies, runs and retires") {
+  const auto of_team = [](ops::TokenRole role) { return Principal{"t", role, {.team = "search"}}; };
+  for (const char* line :
+       {"plan search-api", "apply search-new", "run search-api ls -l", "retire search-api"}) {
+    CAPTURE(line);
+    CHECK(allows(of_team(kDeploy), line));
+    for (const Principal& other : {of_team(kOnCall), of_team(kRead), Principal{"all", kOperate},
+                                   Principal{"ci", kDeploy, {.services = {"search-*"}}},
+                                   Principal{"gone", kDeploy, {.team = "gone"}}})
+      CHECK_FALSE(allows(other, line));
+  }
+  CHECK(allows(of_team(kDeploy), "scale search-api 2"));
+  for (const char* line :
+       {"logs web", "run search-db ls", "status", "apply", "migrate search-api/0",
+        "scale search-api 2 --overcommit", "history --cluster"})
+    CHECK_MESSAGE(!allows(of_team(kDeploy), line), line);
 }
 
 TEST_CASE("access: no pattern matches clusterctl's own services") {
