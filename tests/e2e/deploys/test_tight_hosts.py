@@ -70,8 +70,8 @@ class TightHosts(Scenarios):
 
     def test_a_folded_plan_calls_an_update_an_update(self):
         for name in "one", "two", "three":
-            self.deployed(name, place=ZONED % 2, more="limits: {reserve: 100M}\n")
-            self.c.edit(name, "100M", "200M")
+            self.deployed(name, place=ZONED % 2)
+            self.c.edit(name, "grace: 3s", "grace: 4s")
         text = self.c.run("plan", check=(0, 2)).stdout
         self.assertIn("the same for 3 services", text)
         self.assertIn("~ update (", text)
