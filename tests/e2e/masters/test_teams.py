@@ -217,7 +217,7 @@ class HandoverTest(ForegroundCase):
         self.give("notes", "old")
         self.assertRegex(c.run("apply", "--yes").stderr, r"notes passes to the team search.*secret\.key")
         team.refused("run", "notes", "--", "/bin/true", because="another owner")
-        team.refused("rollback", "notes", because="`user`")
+        team.refused("rollback", "notes", because="runs as root")
         team.run("deploy", "old")
         team.run("retire", "old", "--yes")
 
