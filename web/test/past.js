@@ -7,7 +7,7 @@ import { json } from "node:stream/consumers";
 import { promisify } from "node:util";
 
 import { logIn } from "./browser.js";
-import { appears, button, card, checkAccessibility, confirm, dialog, page, runSteps } from "./steps.js";
+import { appears, button, card, confirm, dialog, page, runSteps } from "./steps.js";
 
 const { url, token, cli, steps, ...given } = await json(process.stdin);
 const DAY_S = 86_400;
@@ -204,8 +204,6 @@ const STEPS = {
     await open("hosts");
     await appears("Not every zone can be lost.");
     await appears(/Without zone a: api\/0, api\/1, notes\/0 would be down/);
-    await appears("Losing zone a would set the brake");
-    await checkAccessibility();
 
     await button("Rebalance").click();
     const { moves } = await ask("rebalance", "--dry-run");

@@ -47,7 +47,9 @@ function LabelAnswer({ label, zones }: { label: string; zones: ZoneLoss[] }) {
   const braking = zones.filter((zone) => zone.sets_brake).map((zone) => zone.value);
   return (
     <Callout tone={critical.length > 0 ? "warn" : "good"}>
-      <strong>{critical.length > 0 ? `Not every ${label} can be lost.` : `There is room to lose any one ${label}.`}</strong>
+      <strong>
+        {critical.length > 0 ? `Not every ${label} can be lost.` : `There is room to lose any one ${label}.`}
+      </strong>
       {critical.slice(0, MOST_SHOWN).map((zone) => (
         <div key={zone.value}>
           Without {label} {zone.value}:
