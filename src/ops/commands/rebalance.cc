@@ -5,12 +5,14 @@
 #include "model/config/master_service.h"
 #include "ops/change/finish.h"
 #include "ops/core/observe.h"
+#include "ops/engine/reconcile.h"
 #include "ops/placement/host_sizes.h"
 #include "ops/placement/occupancy.h"
 #include "ops/plan/handovers.h"
 #include "ops/plan/targets.h"
 #include "ops/rendering/deployed.h"
 #include "ops/serving/serving.h"
+#include "ops/state/open_change.h"
 
 namespace cctl::ops {
 namespace {
@@ -22,6 +24,11 @@ MovesByService movesOfRound(const std::vector<RebalanceMove>& plan, int round) {
   for (const RebalanceMove& one : plan)
     if (one.round == round) moves[one.move.id.service].push_back(one.move);
   return moves;
+}
+
+// Unlike OpenKind::kMove, it still holds after the new hosts are recorded.
+bool hasOpenMove(const Desired& desired) {
+  return isOpen(desired) && desired.rolling_to == desired.version && !desired.targets.open;
 }
 
 // Empty if the instance may move. A broken one would probably fail on its new host too.
@@ -63,17 +70,45 @@ class Rebalancing {
 
   Result<RebalanceOutcome> run() {
     const Timer timer(operation_.runtime());
+    CCTL_TRY(const bool has_recovered, recoverInterruptedMoves());
     Result<bool> is_done = false;
     while (is_done && !*is_done) is_done = planAndMove();
     if (!is_done && !outcome_.hasBegunAny()) return fail(is_done.error());
     if (!is_done) outcome_.error = is_done.error();
-    if (!request_.dry_run && outcome_.hasBegunAny())
-      outcome_.propagation = finish(operation_, {outcome_.propagation, std::nullopt});
+    CommandEnd end{outcome_.propagation};
+    if (!has_recovered) end.unsynced.reset();
+    if (has_recovered || (!request_.dry_run && outcome_.hasBegunAny()))
+      outcome_.propagation = finish(operation_, end);
     outcome_.took = timer.elapsed();
     return std::move(outcome_);
   }
 
  private:
+  bool isSelected(const ServiceName& service) const {
+    return request_.services.empty() || request_.services.contains(service);
+  }
+
+  // Completes or cancels the moves of an interrupted command, so that their services are not
+  // skipped, and returns whether there were any. It also removes the old copies of earlier moves.
+  Result<bool> recoverInterruptedMoves() {
+    if (request_.dry_run) return false;
+    CCTL_TRY(const AllDesired all, readAllDesired(operation_.registers));
+    const Inventory& inventory = operation_.inventory();
+    bool has_recovered = false;
+    for (const auto& [service, desired] : all) {
+      if (!isSelected(service) || inventory.findService(service) == nullptr) continue;
+      for (const std::string& host : desired.left_on)
+        if (!isOpen(desired) && inventory.findHost(HostName(host)) != nullptr)
+          CCTL_CHECK(removeOrphansOn(operation_, settings_, HostName(host), service.str()));
+      if (!hasOpenMove(desired)) continue;
+      const Result<Reconciled> done =
+          lockAndReconcile(operation_, service, recoveryPolicy("rebalance", request_.lock_wait));
+      if (!done && done.error().code != Code::kLocked) return fail(done.error());
+      has_recovered |= done.has_value();
+    }
+    return has_recovered;
+  }
+
   // False if further instances have turned out to stay, so that the plan is outdated.
   Result<bool> planAndMove() {
     CCTL_TRY(const std::vector<RebalanceMove> moves, plan());
@@ -111,8 +146,7 @@ class Rebalancing {
     std::vector<MovableService> movable;
     for (const auto& [service, manifest] : *deployed) {
       if (!all_.contains(service) || isMasterService(inventory, service) ||
-          inventory.isConsulAgent(service) ||
-          (!request_.services.empty() && !request_.services.contains(service)))
+          inventory.isConsulAgent(service) || !isSelected(service))
         continue;
       const Placement placement = placementOf(service, all_.at(service));
       if (const std::string_view why = whyServiceStays(manifest); !why.empty())
@@ -132,6 +166,7 @@ class Rebalancing {
     const Desired& desired = all_.at(manifest.service);
     if (operation_.inventory().findService(manifest.service) == nullptr)
       return "it is not in the inventory";
+    if (hasOpenMove(desired)) return "a move of it has not ended";
     if (desired.spec_digest.empty() || !desired.rolling_to.empty())
       return "its rollout has not ended";
     return whyImmovable(manifest);

@@ -42,9 +42,9 @@ World withPeers() {
   return world;
 }
 
-// Both instances of `mov` are on host2, and host3 is empty.
+// Both instances of `mov` are on host2, and the other hosts are empty.
 World withCrowded() {
-  World world = baseWorld();
+  World world;
   for (const char* place : {"{hosts: [host2], per_host: 2}", kAnyTwo}) {
     world.putService("mov", place);
     mustRun(world, deploy("mov", "1"));
@@ -222,7 +222,7 @@ std::vector<Scenario> scenarios() {
       {"peers-addition", grown_mesh, apply(), {{"mesh", {"host1 1", "host2 1", "host3 1"}}}},
       {"drain", movable, drain_victim, {{"svc", {"host1 1"}}, {"mov", {"host1 1", "host3 1"}}}},
       {"undrain", after(base, drain_victim), undrain("host2"), at_1},
-      {"rebalance", withCrowded(), rebalance(), {{"mov", {"host3 1", "host2 1"}}}},
+      {"rebalance", withCrowded(), rebalance(), {{"mov", {"host1 1", "host2 1"}}}},
       {"scale-up", movable, scale("mov", 3), {{"mov", {"host1 1", "host2 1", "host3 1"}}}},
       {"scale-down", movable, scale("mov", 1), {{"mov", {"host1 1"}}}},
       {"scale-reset",
