@@ -134,8 +134,14 @@ void Takeover::recoverLoaded(Generation& generation) {
   const bool has_ended = plan.process != Recovery::Process::kNone;
   if (has_ended) {
     const ProcessExit exit = missedExit(generation, plan.newest, true);
+    // A stop in a handover is answered before the state shows it, so this exit must start nothing.
+    // A job's run keeps its result, because a job starts no further run in a handover.
+    const bool is_run = generation.spec().schedule && !plan.newest.pre_start;
+    const bool stays_down = storage_.find(id.ref)->in_handover &&
+                            plan.then == Recovery::Then::kWait && exit.hasStatus() && !is_run;
+    if (stays_down) generation.record().up = false;
     generation.post(on::MissedExit{plan.newest, exit});
-    if (exit.hasStatus()) return;  // the restart policy has decided
+    if (exit.hasStatus() && !stays_down) return;  // the restart policy has decided
   }
   if (plan.then == Recovery::Then::kStart) resume(generation, has_ended && !plan.newest.restarting);
   if (plan.then != Recovery::Then::kWait) return;
