@@ -162,8 +162,10 @@ class OneHost(Services, SharedCluster):
         self.c.run("deploy", "inner")
 
     def test_keys_of_an_unmarked_release_are_closed_or_named(self):
+        installed = pathlib.Path(self.c.live_path(1, "services/old"))
+
         def readable():
-            return [version for version in "12" if self.c.live_path(1, f"services/old/{version}").stat().st_mode & 1]
+            return [version for version in "12" if (installed / version).stat().st_mode & 1]
 
         self.c.manifest("old", "service: old\nplace: {hosts: [host1]}\nrun: [bin/run]\nupgrade: {observe: 0s}\n")
         key = f"-----BEGIN PRIVATE KEY-----\n{'A' * 64}\n-----END PRIVATE KEY-----\n"
@@ -175,7 +177,7 @@ class OneHost(Services, SharedCluster):
         self.c.run("status", "old", check=None)
         self.c.run("sync")
         wait_for(lambda: readable() == ["2"], what="the closed release")
-        self.c.live_path(1, "services/old/2/tls.key").write_text(key)
+        (installed / "2/tls.key").write_text(key)
         self.assertIn("private key in tls.key of old 2", self.c.run("doctor", check=None).stdout)
         self.c.run("rollback", "old", "--yes")
         self.assertIn("1", readable())
@@ -185,7 +187,7 @@ class OneHost(Services, SharedCluster):
         self.service("late")
         self.c.bed.exec(1, "mount", "--bind", "-o", "ro", "/etc", "/etc")
         try:
-            self.assertIn("/etc is read-only; write `user`", self.c.run("deploy", "late", check=None).stderr)
+            self.assertIn("/etc is read-only; write `user`", self.c.run("deploy", "late", check=3).stdout)
         finally:
             self.c.bed.exec(1, "umount", "/etc")
 
