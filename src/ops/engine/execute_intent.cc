@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <deque>
 
+#include "model/config/spec.h"
 #include "model/core/node_set.h"
 #include "model/core/primary.h"
 #include "ops/advice/remedies.h"
@@ -222,6 +223,15 @@ void noteEarlierRun(const Planned& part, PlanOutcome& outcome) {
                remediesText(forOpenChange(factsOf(part.snapshot, part.intent.setting.inventory))))};
 }
 
+// Whether the service has the same keepers as before, as far as its placement and spec show.
+bool hasSameKeepers(const Execution& run, const Planned& part) {
+  const Desired& before = part.snapshot.desired;
+  return !run.manifest().failover &&
+         hostsOf(part.wholePlacement()) == hostsOf(placementOf(run.service(), before)) &&
+         isSpecOf(*run.setting.inventory, run.manifest(), Version(before.version),
+                  before.spec_digest);
+}
+
 // Commits the staged values if the rollout has succeeded, and otherwise drops them. So a failover
 // uses only proven values.
 Result<void> keepValues(const Execution& run, const Planned& part, const PlanOutcome& outcome) {
@@ -233,6 +243,7 @@ Result<void> keepValues(const Execution& run, const Planned& part, const PlanOut
       outcome.ended_as_before || (outcome.error && outcome.error->code == Code::kRolledBack);
   if (outcome.went_through ? is_canary : !is_undone || !stagesValues(part)) return {};
   CCTL_TRY(ValueUpdate update, valueUpdateOf(run, part));
+  if (update.values.empty() && hasSameKeepers(run, part)) return {};
   if (outcome.went_through && !intent.isMove()) update.staying.clear();
   if (outcome.went_through) return commitValues(run.operation, update);
   dropStagedValues(run.operation, update);
