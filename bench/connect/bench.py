@@ -172,7 +172,7 @@ def against_baseline(setup: Setup, baseline: Setup, options: Options) -> list[Fi
                 rates[one].append(done / size / seconds)
         shares = [100 * ours / theirs for ours, theirs in zip(rates[setup], rates[baseline])]
         low, median, high = statistics.quantiles(shares)
-        ours, theirs = map(statistics.median, rates.values())
+        ours, theirs = statistics.median(rates[setup]), statistics.median(rates[baseline])
         found.append(Figure(f"{name} per second, against the baseline", "%", median, target="at least 97%", limit=97,
                             more_is_better=True,
                             notes=[f"quartiles {low:.0f}% and {high:.0f}%; {ours:.2f} and {theirs:.2f} {unit}"]))
