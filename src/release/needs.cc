@@ -65,22 +65,6 @@ ReleaseNeeds needsOfPrograms(const ReleaseInfo& release) {
   return needs;
 }
 
-// One line for the whole release, without the libraries that it brings along.
-std::vector<std::string> dynamicWarnings(const ReleaseInfo& release) {
-  std::vector<std::string_view> paths;
-  for (const ElfNeeds& elf : release.elf)
-    if (!elf.isStatic()) paths.push_back(elf.path);
-  if (paths.empty()) return {};
-  const ReleaseNeeds needs = needsOfPrograms(release);
-  std::string line = paths.size() == 1 ? fmt::format("{} is not static", paths.front())
-                                       : fmt::format("{} and {} more are not static", paths.front(),
-                                                     paths.size() - 1);
-  if (!needs.libraries.empty())
-    line += fmt::format(": the release needs {}", fmt::join(needs.libraries, ", "));
-  if (!needs.glibc.empty()) line += fmt::format(" (glibc {} or newer)", needs.glibc);
-  return {needs.libraries.empty() && needs.glibc.empty() ? line : line + " on every host"};
-}
-
 // ld.so looks into a release only where RUNPATH or LD_LIBRARY_PATH sends it. The shim points the
 // latter at lib/.
 std::vector<std::string> unreachedWarnings(const ReleaseInfo& release) {
@@ -140,11 +124,25 @@ std::vector<std::string> factsToProbe(const ReleaseNeeds& needs) {
   return names;
 }
 
+std::string describeLinkage(const ReleaseInfo& release) {
+  std::vector<std::string_view> paths;
+  for (const ElfNeeds& elf : release.elf)
+    if (!elf.isStatic()) paths.push_back(elf.path);
+  if (paths.empty()) return {};
+  const ReleaseNeeds needs = needsOfPrograms(release);
+  std::string line = paths.size() == 1 ? fmt::format("{} is not static", paths.front())
+                                       : fmt::format("{} and {} more are not static", paths.front(),
+                                                     paths.size() - 1);
+  if (!needs.libraries.empty())
+    line += fmt::format(": the release needs {}", fmt::join(needs.libraries, ", "));
+  if (!needs.glibc.empty()) line += fmt::format(" (glibc {} or newer)", needs.glibc);
+  return needs.libraries.empty() && needs.glibc.empty() ? line : line + " on every host";
+}
+
 std::vector<std::string> releaseWarnings(const ReleaseInfo& release) {
   std::vector<std::string> warnings;
   if (const auto same = checkOneMachine(release.elf); !same)
     warnings.emplace_back("it has ELF files for several machines: each host can run only its own");
-  warnings.append_range(dynamicWarnings(release));
   addFew(unreachedWarnings(release), "programs do not reach their libraries", warnings);
   std::vector<std::string> dangling = danglingLinks(release.files);
   for (std::string& path : dangling) path += " is a symbolic link to something that is not there";

@@ -25,8 +25,11 @@ struct ReleaseNeeds {
 // What a host must be asked about for checkFit(): the arguments of hostFactsScript().
 std::vector<std::string> factsToProbe(const ReleaseNeeds& needs);
 
-// What the operator had better know before it runs anywhere, one line each: not static, libraries
-// of its own that nothing leads to, nothing executable, dangling links.
+// One line on the libraries that the release needs and does not bring along. Empty if it is static.
+std::string describeLinkage(const ReleaseInfo& release);
+
+// What the operator had better know before it runs anywhere, one line each: libraries of its own
+// that nothing leads to, nothing executable, dangling links.
 std::vector<std::string> releaseWarnings(const ReleaseInfo& release);
 
 inline constexpr char kNoExecutableWarning[] =

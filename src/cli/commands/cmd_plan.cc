@@ -77,7 +77,9 @@ std::string workText(const std::vector<PlannedChange>& changes, bool has_other_w
   return changes.empty() && has_other_work ? "no instance changes" : countsText(changes);
 }
 
-std::string serviceText(const ops::ServicePlan& plan, bool diff, const Painter& painter) {
+std::string serviceText(const ops::ServicePlan& plan, const Context& context) {
+  const Painter& painter = context.painter();
+  const bool diff = context.globals().diff;
   std::string text = wrapped(leftoverText(plan, painter), painter.tableColumns());
   if (plan.keepsCanary()) return text;
   if (plan.version.empty() && !plan.isGone()) {
@@ -97,7 +99,7 @@ std::string serviceText(const ops::ServicePlan& plan, bool diff, const Painter& 
             fmt::format("{}: {}", name,
                         workText(plan.changes(), !plan.hooks.empty() || !plan.routes.empty() || !plan.addresses.empty()))) +
         "\n";
-  text += planText(plan.planned, plan.plan, painter);
+  text += planText(plan.planned, plan.plan, painter, context.globals().verbose > 0);
   for (const ops::DeployHook hook : plan.hooks)
     text += fmt::format("    hook {} runs\n", ops::hookName(hook));
   for (const std::string& route : plan.routes) text += "    " + route + "\n";
@@ -149,7 +151,7 @@ std::string clusterText(const Context& context, const ops::Proposal& plan) {
     if (const auto found = folded.find(service.service); found != folded.end())
       text += wrapped(found->second, painter.tableColumns());
     else if (context.globals().verbose > 0 || !isUnchanged(service))
-      text += serviceText(service, diff, painter);
+      text += serviceText(service, context);
   if (!plan.drained.empty())
     text += fmt::format("drained: {}\n",
                         foldHosts(std::vector<HostName>(plan.drained.begin(), plan.drained.end())));

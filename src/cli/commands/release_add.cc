@@ -161,6 +161,10 @@ Result<release::AddOutcome> addRelease(Context& context, const release::ReleaseS
   // Every commit of a Python or Node application would get it.
   if (options.is_built) std::erase(added->warnings, release::kNoExecutableWarning);
   for (const std::string& warning : added->warnings) context.progress().warning("", warning);
+  // No warning, because a deploy checks these libraries on each host.
+  if (const std::string linkage = release::describeLinkage(added->release);
+      context.globals().verbose > 0 && !linkage.empty())
+    context.progress().step("", linkage);
   return added;
 }
 

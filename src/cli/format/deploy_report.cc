@@ -140,13 +140,14 @@ std::string deployResult(const ops::DeployRequest& request, const ops::DeployOut
 }
 
 std::string deployPlanText(const ServiceName& service, const ops::DeployOutcome& outcome,
-                           const Painter& painter) {
+                           const Context& context) {
+  const Painter& painter = context.painter();
   std::string text;
   if (!outcome.unfinished.empty())
     text = fmt::format(
         "{}: a rollout of {} is incomplete; this one continues from its current state\n", service,
         outcome.unfinished);
-  text += planText(outcome.planned, outcome.plan, painter);
+  text += planText(outcome.planned, outcome.plan, painter, context.globals().verbose > 0);
   for (const std::string& route : outcome.routes) text += "    " + route + "\n";
   return text + dependantsText(outcome.dependants) + downtimeText(outcome.downtime);
 }
@@ -222,7 +223,7 @@ int showOutcomes(Context& context, const ops::DeployRequest& request,
   std::string text;
   for (const ops::DeployOutcome& one : processes) {
     if (request.dry_run && is_application) text += one.service.str() + ":\n";
-    if (request.dry_run) text += deployPlanText(one.service, one, context.painter());
+    if (request.dry_run) text += deployPlanText(one.service, one, context);
     if (diff) text += diffText(changesOf(one.planned, one.plan), context.painter());
   }
   const bool is_verbose = context.globals().verbose > 0;

@@ -213,7 +213,8 @@ std::string stepsText(const Wave& wave) {
   return fmt::format("{}", fmt::join(wordsOfSteps<StepPhrases>(wave), " → "));
 }
 
-std::string planText(const PlanInput& input, const Plan& plan, const Painter& painter) {
+std::string planText(const PlanInput& input, const Plan& plan, const Painter& painter,
+                     bool shows_steps) {
   std::string text;
   Plan strays;
   strays.strays = plan.strays;
@@ -223,9 +224,9 @@ std::string planText(const PlanInput& input, const Plan& plan, const Painter& pa
     const std::vector<PlannedChange> changes = changesOf(input, plan.waves[i]);
     const std::string steps = stepsText(plan.waves[i]);
     const bool repeats = i > 0 && steps == stepsText(plan.waves[i - 1]);
-    text += painter.paint(Style::kDim, fmt::format("  wave {} of {}: {}", i + 1, plan.waves.size(),
-                                                   repeats ? "the same steps" : steps)) +
-            "\n";
+    std::string title = fmt::format("  wave {} of {}", i + 1, plan.waves.size());
+    if (shows_steps) title += ": " + (repeats ? "the same steps" : steps);
+    text += painter.paint(Style::kDim, title) + "\n";
     if (changes.empty()) text += "    " + plan.waves[i].title + "\n";
     for (const PlannedChange& change : changes) text += "  " + changeText(input, change, painter);
   }

@@ -19,8 +19,9 @@ std::string_view changeVerb(const PlannedChange& change);
 
 // "withdraw the endpoints → drain the old processes for up to 2 s → remove from the host"
 std::string stepsText(const Wave& wave);
-// The changes of a plan, wave by wave, with the steps of each; then what is left alone.
-std::string planText(const PlanInput& input, const Plan& plan, const Painter& painter);
+// The changes of a plan, wave by wave; then what is left alone.
+std::string planText(const PlanInput& input, const Plan& plan, const Painter& painter,
+                     bool shows_steps = true);
 // Who follows the changed endpoints, and what that does to them; a line each.
 std::string dependantsText(const std::vector<ops::DependantChange>& dependants);
 // [{"service", "on_change", "batch", "instances": {"web/0": 3}}]

@@ -1,5 +1,5 @@
 // Limits of the hosts and the registry that an inventory can exceed. They are checked here so that
-// no deploy fails on one halfway. docs/limits.md lists them.
+// no deploy fails on one halfway. The manual lists them.
 #pragma once
 
 #include <cstddef>

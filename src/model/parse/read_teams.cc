@@ -135,9 +135,8 @@ Node withDefault(const Node& map, const std::string& key, std::string text) {
 Node withUnorderedLinks(const Node& connect, const Team& team) {
   Node::Map links = connect.members();
   for (Node::Member& link : links) {
-    const Node keys = link.value.isScalar()
-                          ? Node(link.where, Node::Map{{"service", link.where, link.value}})
-                          : link.value;
+    Node keys = link.value;
+    if (keys.isScalar()) keys = withKey(Node(link.where, Node::Map()), "service", link.value);
     if (const Node* target = keys.find("service");
         target != nullptr &&
         (!team.matches(target->text()) || target->text().starts_with(kReservedPrefix)))

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cctype>
+#include <ranges>
 #include <utility>
 
 #include "model/config/master_service.h"
@@ -528,12 +529,18 @@ std::string retiredInPart(const ServiceName& service, const Desired& desired) {
 
 std::string remediesText(const Remedies& remedies) {
   std::string text;
-  for (const NextStep& step : remedies) {
+  const auto share_suspicion = [](const NextStep& one, const NextStep& next) {
+    return !one.only_if.empty() && one.only_if == next.only_if && one.loss == next.loss &&
+           conditionsOf(one) == conditionsOf(next);
+  };
+  for (const auto steps : remedies | std::views::chunk_by(share_suspicion)) {
+    const NextStep& step = steps.front();
     const bool is_certain = step.only_if.empty();
-    text += fmt::format("{}{}, {}run '{}'{}{}{}", text.empty() ? "" : "; ",
-                        is_certain ? purposeOf(step) : "if " + step.only_if, conditionsOf(step),
-                        step.command, is_certain ? "" : " and try again",
-                        step.loss.empty() ? "" : ": ", step.loss);
+    text +=
+        fmt::format("{}{}, {}run '{}'{}{}{}", text.empty() ? "" : "; ",
+                    is_certain ? purposeOf(step) : "if " + step.only_if, conditionsOf(step),
+                    fmt::join(steps | std::views::transform(&NextStep::command), "' and '"),
+                    is_certain ? "" : " and try again", step.loss.empty() ? "" : ": ", step.loss);
   }
   return text;
 }

@@ -5,7 +5,6 @@
 #include <sched.h>
 #include <sys/mount.h>
 #include <sys/stat.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include <array>
@@ -15,8 +14,9 @@
 #include <ranges>
 
 #include "base/fd.h"
+#include "shim/os/blocking_children.h"
 #include "shim/os/call_filter.h"
-#include "shim/os/child.h"
+#include "shim/os/shared_number.h"
 
 namespace cctl::shim {
 namespace {
@@ -100,11 +100,14 @@ bool hideOtherProcesses() {
 std::string whyNoSandbox(bool is_strict) {
   if (::geteuid() != 0) return "its shim does not run as root";
   const SandboxPlan plan{.is_strict = is_strict};
-  const int child = forkWorker([&]() -> bool { ::_exit(enterSandbox(plan) ? errno : 0); }, -1);
+  const SharedNumber reported = makeSharedNumber();
+  succeedsInChild([&] {
+    *reported = EPERM;  // A filter of the host may kill the child.
+    *reported = enterSandbox(plan) ? static_cast<uint64_t>(errno) : 0;
+    return true;
+  });
   // A host that is only short of processes gets the sandbox, and each start reports what fails.
-  int status = 0;
-  while (child > 0 && ::waitpid(child, &status, 0) < 0 && errno == EINTR) continue;
-  const int error = WIFEXITED(status) ? WEXITSTATUS(status) : EPERM;
+  const auto error = static_cast<int>(*reported);
   if (error == 0 || error == ENOMEM) return "";
   if (is_strict && (error == ENOSYS || error == EINVAL))
     return "that needs Linux 5.12, with seccomp";

@@ -25,7 +25,8 @@ class ApplyTest(Scenarios):
         plan = self.c.run("plan", "conf").stdout
         self.assertIn("~ conf/0 on host1: replace, keeping version 1.0.0 (environment variable THREADS changed)",
                       plan)
-        self.assertIn("wave 2 of 2", plan)
+        self.assertIn("wave 2 of 2\n", plan)
+        self.assertIn("wave 2 of 2: ", self.c.run("plan", "conf", "-v").stdout)
         self.assertIn("plan: 2 instances to replace", plan)
         self.assertEqual(self.pids("conf"), before)
         done = self.c.run("apply", "conf")

@@ -1,4 +1,4 @@
-// A cluster whose stored history is beyond each of its bounds. docs/limits.md lists them.
+// A cluster whose stored history is beyond each of its bounds. docs/reference/limits.md lists them.
 #pragma once
 
 #include "sim/ops/world.h"

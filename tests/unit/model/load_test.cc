@@ -59,7 +59,7 @@ TEST_CASE("all problems of a tree come in one run, in order") {
         "releases, keep_releases, require_committed, transfers, ssh, ports, vars, secrets, "
         "secrets_from, "
         "hosts, groups, registry, sign_off, serve, alerts, views, ingress, consul, backups, "
-        "extends, overrides\n"
+        "teams, extends, overrides, team\n"
         "inv/services/a.yaml:1:1: run is missing; add it, like `run: [bin/server]`\n"
         "inv/services/b.yml:4:1: \"service\" is given twice; remove one; the first is on line 1\n"
         "inv/services/c.json:1:1: a list or a map cannot be a key, or a bracket is never closed; "

@@ -363,7 +363,7 @@ void checkConfined(const Inventory& whole, const Manifest& manifest) {
 }
 
 TEST_CASE("whatever edit is admitted runs as its own account, on the team's hosts") {
-  constexpr int kEditsOfEachKey = 8;
+  constexpr int kEditsOfEachKey = 16;
   std::mt19937 random(165);  // NOLINT(cert-msc32-c,cert-msc51-cpp,bugprone-random-generator-seed)
   const auto any_value = [&] { return someValues()[random() % someValues().size()]; };
   size_t admitted = 0;

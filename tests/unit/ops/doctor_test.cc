@@ -293,6 +293,16 @@ TEST_CASE("doctor: a master with a replaced library is stopped and started") {
   CHECK(advice.find("`clusterctl start clusterctl-master/1`") != std::string::npos);
 }
 
+TEST_CASE("remedies with one suspicion name it once") {
+  const auto stop = [](const std::string& instance, const std::string& host) {
+    return NextStep{
+        .label = "Take it out", .command = "stop " + instance, .only_if = host + " is bad"};
+  };
+  CHECK(remediesText({stop("a/0", "h1"), stop("a/1", "h1"), stop("a/2", "h2")}) ==
+        "if h1 is bad, run 'stop a/0' and 'stop a/1' and try again; "
+        "if h2 is bad, run 'stop a/2' and try again");
+}
+
 TEST_CASE("doctor: swap and logind give warnings") {
   HostExam exam = healthy();
   exam.reply->instances = {{.service = "s", .index = 1, .memory_limit = kGiB, .swapped = 5}};

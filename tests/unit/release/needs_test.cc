@@ -78,8 +78,9 @@ TEST_CASE("warnings: not static, libraries nothing leads to, nothing to run") {
   addElf(release, "bin/x", dynamicProgram());
   release.files.push_back({"lib/libfoo.so.1", kReleaseFileMode, 0, sha256Hex(""), ""});
   const auto warnings = releaseWarnings(release);
-  CHECK(mentions(warnings, "bin/x is not static: the release needs libc.so.6 (glibc 2.34"));
-  CHECK_FALSE(mentions(warnings, "LD_LIBRARY_PATH"));  // the shim points it at lib/
+  CHECK(describeLinkage(release).contains(
+      "bin/x is not static: the release needs libc.so.6 (glibc 2.34"));
+  CHECK(warnings.empty());  // the shim points LD_LIBRARY_PATH at lib/
 
   ReleaseInfo reached;
   ElfRecipe recipe = dynamicProgram();
@@ -111,8 +112,8 @@ TEST_CASE("many of a kind are counted, not listed") {
   for (int i = 0; i < 50; ++i) addElf(release, fmt::format("bin/x{:02}", i), dynamicProgram());
   release.files.push_back({"other/libfoo.so.1", kReleaseFileMode, 0, sha256Hex(""), ""});
   const auto warnings = releaseWarnings(release);
-  CHECK(warnings.size() == 5);
-  CHECK(mentions(warnings, "bin/x00 and 49 more are not static"));
+  CHECK(warnings.size() == 4);
+  CHECK(describeLinkage(release).contains("bin/x00 and 49 more are not static"));
   CHECK(mentions(warnings, "47 more programs do not reach their libraries"));
 }
 

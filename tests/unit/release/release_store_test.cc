@@ -146,8 +146,7 @@ TEST_CASE_FIXTURE(Fixture, "the programs of this machine show their needs") {
   CHECK(added->release.elf[0].path == "bin/exe");
   CHECK_FALSE(added->release.isStatic());
   CHECK(store.load(kSolver, kOne)->elf == added->release.elf);
-  REQUIRE_FALSE(added->warnings.empty());
-  CHECK(contains(added->warnings[0], "not static"));
+  CHECK(added->warnings.empty());
 }
 
 TEST_CASE_FIXTURE(Fixture, "the same content again is no change; other content is refused") {

@@ -310,8 +310,9 @@ TEST_CASE_FIXTURE(ApiWithDeployToken,
 
 TEST_CASE_FIXTURE(ApiWithDeployToken,
                   "a remote command cannot name the master's files or programs") {
-  for (const char* command : {"exec", "run", "play", "serve", "token", "release", ""})
+  for (const char* command : {"exec", "play", "serve", "token", "release", ""})
     CHECK_MESSAGE(commandStatus(operate, command, {"web"}) == 400, command);
+  CHECK(commandStatus(operate, "run", {"web"}) == 403);  // Only a team's token may.
   for (const char* option : {"--from=build", "--evidence=out", "--inventory=other", "-i", "--diff",
                              "--force=1", "--", "", "exec"})
     CHECK_MESSAGE(commandStatus(operate, "deploy", {"web", "1"}, {option}) == 400, option);
