@@ -139,7 +139,7 @@ inline void keepHostChoices(const Spec& running, Spec& fresh) {
   fresh.application = running.application;  // generations of 0.4.0 have none
 }
 
-// The shim runs its own scripts for `backup.database`, so newer scripts take nothing.
+// Newer built-in scripts of `backup.database` are no edit, because the shim runs its own.
 inline void keepBuiltInScripts(const Spec& running, Spec& fresh) {
   if (!running.backup || !fresh.backup) return;
   if (!running.backup->is_built_in || !fresh.backup->is_built_in) return;

@@ -106,7 +106,7 @@ struct StartRequest {
   int generation = 0;  // 0: the current one
   Caller caller;
   bool in_handover = false;  // see StopRequest; otherwise a start with a token ends the handover
-  // Of a job that moves here: what its former host has in JobStatus.
+  // For a job that moves here: these two fields of its JobStatus on the former host.
   std::optional<JobRun> last_run{};
   std::optional<WallTime> missed_run{};
 };

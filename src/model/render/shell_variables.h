@@ -14,7 +14,7 @@ struct ShellVariable {
 // Each ${NAME} in a text. Nothing expands it.
 std::vector<ShellVariable> shellVariablesIn(std::string_view text);
 
-// The template that renders as this text with each ${NAME} as it is.
+// Escapes each ${NAME}, so that the template renders it literally.
 std::string withLiteralShellVariables(std::string text);
 
 }  // namespace cctl

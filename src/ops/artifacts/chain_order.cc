@@ -113,7 +113,7 @@ void ChainDirector::updateOrder(size_t index, bool has_reported) {
 void ChainDirector::checkHop(size_t index) {
   Member& member = members_[index];
   if (!isFetching(member) || !member.source) return;
-  // A hop from a host that was passed or moved is replaced anyway.
+  // If the source no longer comes right before this host, the host gets a new source anyway.
   const auto place = std::ranges::find(order_, index);
   if (place == order_.begin() || *(place - 1) != *member.source) return;
   const Member& source = members_[*member.source];
@@ -168,7 +168,8 @@ void ChainDirector::moveToEnd(size_t index, Demerit demerit) {
   order_.insert(place, index);
 }
 
-// An upload that feeds nobody would take half of the sender's link from the one that does.
+// Move the host to the end, where it fetches from the chain. Its upload would feed no other
+// host, and take half of the sender's link.
 void ChainDirector::demote(size_t index, Demerit demerit) {
   Member& member = members_[index];
   moveToEnd(index, demerit);

@@ -216,7 +216,8 @@ Result<SeenPlan> observeRollout(Operation& operation, const Wanted& all,
   CCTL_TRY(seen.taken_ports, findTakenPorts(operation, wanted.manifest(), plan));
   CCTL_CHECK(observeFiles(operation, all, wanted, seen));
   if (wanted.isMove()) return seen;
-  // A process that is replaced or reloaded may yet begin to listen at a new address.
+  // Check new addresses only for processes that keep running without a reload. The others may yet
+  // begin to listen there.
   std::vector<Endpoint> moving = readdressedEndpoints(seen.planned.snapshot);
   std::erase_if(moving, [&](const Endpoint& one) {
     const auto kept = std::ranges::find(plan.kept_running, one.instance, &ObservedInstance::id);

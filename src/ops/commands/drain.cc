@@ -18,8 +18,8 @@
 namespace cctl::ops {
 namespace {
 
-// With --stop or --leave, an instance that cannot take its files along stays, like a pinned one.
-// Otherwise its move is refused, with the ways forward.
+// Names the files that keep an instance on its host under --stop or --leave. Without those options
+// it returns "", and the move is refused later.
 std::string nameFilesThatPin(Operation& operation, const DrainRequest& request,
                              const Manifest& manifest, const Placed& where) {
   if (request.on_stuck == OnStuck::kRefuse || request.without_data || manifest.stateful ||

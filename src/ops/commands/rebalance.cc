@@ -109,7 +109,8 @@ class Rebalancing {
     return has_recovered;
   }
 
-  // False if further instances have turned out to stay, so that the plan is outdated.
+  // Plans the moves, and makes them in rounds. False if a check finds another instance that cannot
+  // move: the caller must plan again.
   Result<bool> planAndMove() {
     CCTL_TRY(const std::vector<RebalanceMove> moves, plan());
     for (int round = 0; !outcome_.error; ++round) {

@@ -20,8 +20,8 @@ std::string nameLeavingFiles(FileSurvey& survey, const Manifest& manifest, const
 // The same for each move of the plan.
 std::map<InstanceId, std::string> findLeavingFiles(FileSurvey& survey, const Planned& planned);
 
-// Sets ObservedInstance::has_lasting_files of the instances that the plan would run twice. If there
-// are any, it names one such file, and the plan must be made again.
+// Sets ObservedInstance::has_lasting_files where the old and the new process would overlap.
+// Describes one such file, or returns "". If there is one, plan again.
 std::string markLastingFiles(Operation& operation, Planned& planned);
 
 }  // namespace cctl::ops

@@ -32,7 +32,7 @@ using TeamClaims = std::map<ServiceName, TeamClaim>;
 [[nodiscard]] Result<void> updateTeamClaims(registry::Registers& registers,
                                             const std::function<Result<void>(TeamClaims&)>& change);
 
-// Whether the team has the name, and no other owner has deployed under it since.
+// Whether `claims` gives `name` to `team`, and no other owner has deployed under it since.
 bool isClaimedBy(const TeamClaims& claims, const Inventory& inventory, const std::string& team,
                  const ServiceName& name);
 

@@ -42,7 +42,7 @@ std::string reserveFile(const std::string& root, int number) {
   return paths::join(paths::reserveDir(root), std::to_string(number));
 }
 
-// False if this purpose gets no more.
+// Deletes one file of the reserve. False if none is left for `purpose`.
 bool removeReserveFile(const std::string& root, RoomFor purpose) {
   const int kept = purpose == RoomFor::kRelief ? 0 : kReserveFiles / 4;
   for (int number = kReserveFiles - 1; number >= kept; --number)

@@ -195,7 +195,7 @@ void Renderings::preStop(const protocol::PreStopRequest& request, const std::wea
   endBusyWithout(id, asker);
 }
 
-// An interrupted command stops nothing, so its hook must not go on handing the work over.
+// Ends the hook once `asker` is gone: an interrupted command will not stop the instance.
 void Renderings::endBusyWithout(const GenerationId& id, const std::weak_ptr<void>& asker) {
   constexpr Millis kCheckEvery{250};
   busy_.at(id).asker_check = platform_.loop.after(kCheckEvery, [this, id, asker] {
