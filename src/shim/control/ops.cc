@@ -139,6 +139,7 @@ void Ops::resumeAlerts() {
 std::string Ops::registryProblem() const {
   if (!acceptor_) return acceptor_.error().message;
   if (const std::string& problem = (*acceptor_)->problem(); !problem.empty()) return problem;
+  if (livesOnReserve(host_.root)) return "";
   const std::string full = (*acceptor_)->cannotWrite();
   return full.empty() ? full : full + "; make room on its disk, and it takes part again by itself";
 }

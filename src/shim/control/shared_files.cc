@@ -24,12 +24,12 @@ constexpr std::array kHostsTemporaryDirs{"/tmp", "/var/tmp", "/dev/shm"};
 constexpr size_t kMostSharedFiles = 3;
 constexpr size_t kMostVisitedEntries = 20'000;  // the search blocks the shim
 
-// Only the JVM's own tools read hsperfdata.
+// Only the JVM's own tools read hsperfdata, and only PostgreSQL's processes its segments.
 bool mayBeShared(const std::string& path, const std::string& root) {
   return std::ranges::any_of(kHostsTemporaryDirs,
                              [&](const char* dir) { return isBelow(path, dir); }) &&
-         !path.starts_with("/tmp/hsperfdata_") && path != sharedMemoryDirOf(root) && path != root &&
-         !isBelow(path, root);
+         !path.starts_with("/tmp/hsperfdata_") && !path.starts_with("/dev/shm/PostgreSQL.") &&
+         path != sharedMemoryDirOf(root) && path != root && !isBelow(path, root);
 }
 
 void addMappedFiles(int pid, const std::string& root, std::set<std::string>& found) {

@@ -75,6 +75,11 @@ void drawOnReserveFor(const std::string& root, int file, size_t bytes) {
     allocate(disk->file_size / 2);
 }
 
+bool livesOnReserve(const std::string& root) {
+  const std::optional<ReserveDisk> disk = examineReserveDisk(root);
+  return disk && disk->free_bytes < disk->file_size && exists(reserveFile(root, kReserveFiles / 4));
+}
+
 void refillReserve(const std::string& root) {
   constexpr uint64_t kSpareFactor = 3 * kReserveFiles;
   if (exists(reserveFile(root, kReserveFiles - 1))) return;

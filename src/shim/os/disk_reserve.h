@@ -17,6 +17,8 @@ enum class RoomFor {
 void drawOnReserve(const std::string& root, RoomFor purpose);
 // The same before an append to `file`. The file keeps what was freed, for its next appends.
 void drawOnReserveFor(const std::string& root, int file, size_t bytes);
+// Whether the disk is full, and the reserve still has room for routine writes.
+bool livesOnReserve(const std::string& root);
 // Creates what is missing of it, if the disk has room to spare.
 void refillReserve(const std::string& root);
 

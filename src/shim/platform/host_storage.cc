@@ -85,6 +85,7 @@ class HostStorage final : public Storage {
     if (spec.schedule) CCTL_CHECK(checkSchedule(*spec.schedule));
     CCTL_CHECK(capabilitiesOf(spec));
     CCTL_CHECK(checkHostCanSandbox(spec));
+    CCTL_CHECK(checkMountSources(spec));
     if (!spec.container) return writeGeneration(host_.root, spec);
     CCTL_CHECK(planContainer(host_, spec, {Purpose::kProgram, spec.argv}));
     CCTL_TRY(const GenerationSpec complete, withImageDefaults(host_, spec));

@@ -1,9 +1,12 @@
 #include "shim/prepare/host_share.h"
 
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include <algorithm>
+#include <array>
 #include <charconv>
+#include <filesystem>
 
 #include "base/file.h"
 #include "protocol/generation_edits.h"
@@ -45,6 +48,20 @@ bool mustKeepEmpty(const std::string& data_dir, GenerationSpec spec) {
   });
 }
 
+// A boot empties these directories, so the shim creates a mount's source that lies right in one.
+// It creates nothing deeper, where another user could have put a symbolic link on the way.
+bool isVolatileSource(const HostMount& mount) {
+  constexpr std::array kVolatileDirs{"/tmp", "/var/tmp", "/dev/shm", "/run"};
+  return std::ranges::contains(kVolatileDirs,
+                               std::filesystem::path(mount.host).parent_path().string());
+}
+
+void makeVolatileSources(const GenerationSpec& spec) {
+  for (const HostMount& mount : spec.openings.mounts)
+    if (isVolatileSource(mount) && ::mkdir(mount.host.c_str(), 0700) == 0)
+      ::chmod(mount.host.c_str(), 01777);
+}
+
 SandboxFacts observeForSandbox(const std::string& root, const GenerationSpec& spec, uid_t uid) {
   SandboxFacts facts{root, withoutLinks(root), privateDirsOf(root, uid)};
   for (const MountEntry& one : mountsBelow(readMountTable(), "/proc"))
@@ -57,6 +74,14 @@ SandboxFacts observeForSandbox(const std::string& root, const GenerationSpec& sp
 }
 
 }  // namespace
+
+Result<void> checkMountSources(const GenerationSpec& spec) {
+  for (const HostMount& mount : spec.openings.mounts)
+    if (!isVolatileSource(mount) && !exists(mount.host))
+      return fail(Code::kRefused, "{} mounts {}, which this host does not have", spec.service,
+                  mount.host);
+  return {};
+}
 
 Result<void> checkHostCanSandbox(const GenerationSpec& spec) {
   if (spec.sandbox != Sandbox::kStrict || sandboxProblems().strict.empty()) return {};
@@ -73,10 +98,12 @@ Result<void> addHostShare(const std::string& root, const GenerationSpec& spec, c
   const bool has_sandbox = spec.sandbox != Sandbox::kOff && sandboxProblems().basic.empty();
   if (has_sandbox || spec.has_home) CCTL_CHECK(makePrivateDirs(root, user));
   // A check or a dump may run while a restore fills the directory.
-  if (spec.has_home && launch.purpose != Purpose::kProbe && launch.purpose != Purpose::kDump)
+  if (spec.has_home && !spec.env.contains("HOME") && launch.purpose != Purpose::kProbe &&
+      launch.purpose != Purpose::kDump)
     if (const std::string data = usedDataDir(root, spec); !mustKeepEmpty(data, spec))
       makeHome(data, user);
   if (!has_sandbox) return {};
+  makeVolatileSources(spec);
   CCTL_TRY(launch.sandbox, planSandbox(spec, observeForSandbox(root, spec, user.uid)));
   return {};
 }

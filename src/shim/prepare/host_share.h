@@ -11,6 +11,9 @@ namespace cctl::shim {
                                         const protocol::GenerationSpec& spec, const User& user,
                                         Launch& launch);
 
+// kRefused if the host lacks a path that a plain program mounts.
+[[nodiscard]] Result<void> checkMountSources(const protocol::GenerationSpec& spec);
+
 // kRefused if the generation needs a sandbox that this host cannot give.
 [[nodiscard]] Result<void> checkHostCanSandbox(const protocol::GenerationSpec& spec);
 

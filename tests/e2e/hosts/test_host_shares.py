@@ -71,6 +71,7 @@ class HostShares(NetworkCase):
         c.run("deploy", "other")
         c.run("deploy", "app", check=(0, 2))
         wait_for(lambda: self.problems("disk"), what="a full disk")
+        self.assertNotIn("takes no part in the registry", c.run("status", check=None).stderr)
         c.bed.kill(1)
         c.bed.boot(1)
         c.await_host(1)

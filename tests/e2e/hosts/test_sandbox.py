@@ -82,6 +82,27 @@ class Account(SandboxCase):
         c.run("migrate", "app/0", "--to", "host2", "--yes")
         self.assertEqual(self.shell("cat $HOME/note; echo $CLUSTERCTL_HOST").split(), ["kept", "host2"])
 
+    def test_a_home_elsewhere_leaves_the_data_directory_empty(self):
+        c = self.cluster(1)
+        run = ["/bin/sh", "-c", '[ -z "$(ls -A)" ] && exec sleep 9999; echo "it is not empty"; exit 1']
+        self.service("first", 1, run)
+        self.assertIn("its data directory has `.home`", c.run("deploy", "first", check=3).stdout)
+        self.service("app", 1, run, env={"HOME": "{{tmp_dir}}"})
+        c.run("deploy", "app")
+
+    def test_a_mount_is_created_in_tmp_and_checked_before_a_stop_elsewhere(self):
+        c = self.cluster(1)
+        self.service("app", 1, SLEEP, stateful=True, mounts=[{"host": "/tmp/sockets"}])
+        c.run("deploy", "app")
+        self.shell("touch /tmp/sockets/mine")
+        c.bed.exec(1, "test -e /tmp/sockets/mine")
+        before = self.pid()
+        self.service("app", 1, SLEEP, stateful=True, mounts=[{"host": "/srv/absent"}])
+        done = c.run("deploy", "app", check=None)
+        self.assertNotEqual(done.returncode, 0)
+        self.assertIn("mounts /srv/absent, which this host does not have", done.stdout + done.stderr)
+        self.assertEqual(self.pid(), before)
+
     def test_it_binds_a_low_port_and_gets_the_log_files_of_root(self):
         c = self.cluster(1)
         run = ["/bin/sh", "-ec", "echo started | tee -a {{log_dir}}/own.log; exec nc -lk 81"]
