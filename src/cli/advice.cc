@@ -34,9 +34,13 @@ void markCommandsForSsh(std::string& text) {
     std::string first;
     std::string second;
     std::istringstream(quoted) >> first >> second;
-    if (end != std::string::npos && beginsWithCommand(quoted) && !worksWithToken({first}) &&
-        !worksWithToken({first, second}) && text.compare(end + 1, 9, " over SSH") != 0)
-      text.insert(end + 1, " (ask someone with SSH access)");
+    if (end == std::string::npos || !beginsWithCommand(quoted) || worksWithToken({first}) ||
+        worksWithToken({first, second}) || text.compare(end + 1, 9, " over SSH") == 0)
+      continue;
+    const CommandRow* row = findCommandRow(first);
+    text.insert(end + 1, row != nullptr && row->role == LeastRole::kTeam
+                             ? " (unless your token is a team's, ask someone with SSH access)"
+                             : " (ask someone with SSH access)");
   }
 }
 

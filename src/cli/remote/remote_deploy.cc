@@ -136,7 +136,11 @@ std::optional<ops::GitCommit> runningCommitInCluster(Context& context, MasterCli
 }
 
 Result<void> addJobSettings(Context& context, Remote& remote, const ServiceName& name) {
-  const Inventory* inventory = context.inventory().value_or(nullptr);
+  const Result<const Inventory*> loaded = context.inventory();
+  if (!loaded && exists(context.globals().inventory + "/cluster.yaml") &&
+      hasTeamToken(context).value_or(false))
+    return fail(loaded.error());
+  const Inventory* inventory = loaded.value_or(nullptr);
   if (inventory != nullptr && !inventory->team.empty()) {
     CCTL_TRY(const bool is_of_team, hasTeamToken(context));
     if (is_of_team) return addTeamFiles(context, remote, name);

@@ -474,6 +474,11 @@ void checkTeamInventory(const Inventory& inventory, Problems& problems, Problems
       if (!inventory.templates.contains(file))
         problems.add(manifest.where, fmt::format("there is no template \"{}\"", printable(file)),
                      "add it to templates/ beside cluster.yaml");
+    if (!manifest.limits.memory)
+      warnings.add(manifest.where, "limits.memory is missing, so a master refuses the service",
+                   "add it; it counts for the team's quota");
+    if (const Node* user = manifest.source.find("user"); user != nullptr && user->text() != "auto")
+      warnings.add(user->where(), "user: a master refuses any but `auto`", "remove it");
     for (const ClassifiedKey& key : classifyKeys(manifest.source))
       if (key.for_teams == KeyClass::kDenied && key.value->text() != "false")
         warnings.add(key.value->where(), fmt::format("{}: a master refuses it", printable(key.name)),

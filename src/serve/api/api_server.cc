@@ -145,7 +145,9 @@ Answer runRoute(const Route& route, const http::RequestTarget& target, Call& cal
     CCTL_TRY(call.demand, demandOf(route, call));
     if (const auto refusal =
             refusalOfDemand(call.principal, call.demand, *call.api.cluster.model().inventory())) {
-      call.api.audit.noteRefusal(call.principal.name, call.text, *refusal);
+      // A read that only names no service would hide the hour's real refusal.
+      if (call.demand.access != Access::kRead || !call.demand.services.empty())
+        call.api.audit.noteRefusal(call.principal.name, call.text, *refusal);
       return errorResponse(403, *refusal);
     }
   }

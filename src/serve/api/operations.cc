@@ -232,7 +232,10 @@ ApiOperation::Ending ApiOperation::runCommand(ClusterAccess& cluster, CommandRun
   const Result<int> code = check_basis(*known, Moment::kBeforeLock).and_then([&] {
     return runner.run(command, request_.token, *this, *cancel_, [&](const std::string& text) {
       if (command.terminal) ending.output += text;
-      result = parseJson(text).value_or(Json::object());
+      // Text may be a program's output, which must not pass for the command's result.
+      if (command.terminal && command.terminal->output == "text") return;
+      if (Json printed = parseJson(text).value_or(Json()); printed.is_object())
+        result = std::move(printed);
     });
   });
   if (!code) {

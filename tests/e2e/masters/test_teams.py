@@ -125,6 +125,23 @@ class ManualTest(ForegroundCase):
 
 
 class RefusalsTest(ForegroundCase):
+    def test_the_output_of_a_run_is_only_text(self):
+        team = self.team()
+        self.deploy(team, "search-count")
+        for output in "42", "[1, 2]", '{"error": "none"}':
+            self.assertEqual(team.run("run", "search-count", "--", "/bin/echo", output).stdout, output + "\n")
+
+    def test_a_team_hears_of_the_mistakes_in_its_manifests(self):
+        team = self.team()
+        team.run("status", check=77)
+        team.describe("search-root", user="root", limits={})
+        self.assertRegex(team.run("validate").stderr, "(?s)limits.memory is missing.*user: a master refuses")
+        team.refused("deploy", "search-root", because="`user`")
+        self.assertIn("deploy search-root", [one["command"] for one in self.audit("refusal")
+                                             if one["login"] == f"token:search-{self.tokens}"][0])
+        team.describe("search-typo", bogus=1)
+        self.assertIn("bogus", team.run("deploy", "search-root", check=65).stderr)
+
     def test_a_team_reaches_nothing_of_other_owners(self):
         team, shop = self.team(), self.team("shop")
         self.deploy(shop, "shop")
