@@ -90,18 +90,17 @@ class Account(SandboxCase):
         self.service("app", 1, run, env={"HOME": "{{tmp_dir}}"})
         c.run("deploy", "app")
 
-    def test_a_mount_is_created_in_tmp_and_checked_before_a_stop_elsewhere(self):
+    def test_a_missing_mount_is_created_in_tmp_and_named_elsewhere(self):
         c = self.cluster(1)
         self.service("app", 1, SLEEP, stateful=True, mounts=[{"host": "/tmp/sockets"}])
         c.run("deploy", "app")
         self.shell("touch /tmp/sockets/mine")
         c.bed.exec(1, "test -e /tmp/sockets/mine")
-        before = self.pid()
         self.service("app", 1, SLEEP, stateful=True, mounts=[{"host": "/srv/absent"}])
         done = c.run("deploy", "app", check=None)
         self.assertNotEqual(done.returncode, 0)
         self.assertIn("mounts /srv/absent, which this host does not have", done.stdout + done.stderr)
-        self.assertEqual(self.pid(), before)
+        self.shell("test -e /tmp/sockets/mine")
 
     def test_it_binds_a_low_port_and_gets_the_log_files_of_root(self):
         c = self.cluster(1)

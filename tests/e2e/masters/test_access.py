@@ -33,6 +33,8 @@ class AccessTest(SharedCluster):
         for service in "search-api", "billing", "hardened":
             cls.describe(service, user="root" if service == "hardened" else "nobody")
             cls.c.run("deploy", service)
+        cls.describe("report", user="nobody", run=["/bin/echo", "reported"], schedule="0 0 1 1 *")
+        cls.c.run("deploy", "report")
         cls.master = cls.enterClassContext(Master(cls.c))
         cls.master.await_leader()
 
@@ -101,8 +103,6 @@ class AccessTest(SharedCluster):
         self.assertNotIn("typed-", json.dumps(self.master.get("timeline", all="true", since="1h")))
 
     def test_oncall_repeats_a_job_but_passes_no_arguments(self):
-        self.describe("report", user="nobody", run=["/bin/echo", "reported"], schedule="0 0 1 1 *")
-        self.c.run("deploy", "report")
         pager = self.holder("repeater", "oncall", "report")
         pager.run("start", "report", "--now")
         wait_for(lambda: "reported" in self.c.run("logs", "report").stdout, what="the run")

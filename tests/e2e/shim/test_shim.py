@@ -2140,6 +2140,7 @@ class NoSockets(ShimTest):
             self.kill_all(self.two_services(self.connect()))
             for gone in ("run", "registry", "shim/journal"):
                 shutil.rmtree(os.path.join(self.root, gone))
+            shutil.rmtree(os.path.join(self.root, "shim/reserve"), ignore_errors=True)
             fillers = []
             with self.assertRaises(OSError):
                 while True:
