@@ -34,7 +34,7 @@ bool isWithinTeam(const ops::TokenLimits& limits, const ServiceName& name,
 }
 
 std::string limitsText(const ops::TokenLimits& limits) {
-  const std::string services = fmt::format("{}", fmt::join(limits.services, ", "));
+  std::string services = fmt::format("{}", fmt::join(limits.services, ", "));
   if (limits.team.empty()) return services;
   return fmt::format("{} of the team {}", services.empty() ? "the services" : services,
                      limits.team);

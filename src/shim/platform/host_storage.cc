@@ -160,7 +160,8 @@ class HostStorage final : public Storage {
   }
 
   void removeInstance(const InstanceRef& removed) override {
-    const InstanceRef ref = removed;  // that may lie in the record
+    // NOLINTNEXTLINE(performance-unnecessary-copy-initialization): it may lie in the record.
+    const InstanceRef ref = removed;
     std::ignore = removePastSecrets(host_.root, ref);
     if (const auto log = logs_.extract(ref); !log.empty()) log.mapped()->close();
     host_.state.erase(ref);
