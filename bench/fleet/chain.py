@@ -20,6 +20,7 @@ from .cluster import MB, TESTBED, Cluster, Command, cluster
 from .services import against
 
 ZONES = 3
+PARTS = "bare,directory,rsync,image,faults,first,firewalled,zones,token,masters"
 
 
 @dataclasses.dataclass
@@ -30,6 +31,9 @@ class Push:
     seconds: dict[int, float]
     sent: dict[int, int]  # 0 is this machine
     output: str
+
+    def fallbacks(self) -> list[str]:
+        return re.findall(r".*gets its own copy.*", self.output)
 
 
 class Shaped:
@@ -147,8 +151,11 @@ class Shaped:
 
 
 def busiest(fleet: Shaped, name: str, service: str, push: Push) -> Figure:
-    return against(f"{name}, the busiest sender", max(push.sent.values()) / MB, fleet.pack_size(service) / MB, 1.15,
-                   "the pack", "MB")
+    row = against(f"{name}, the busiest sender", max(push.sent.values()) / MB, fleet.pack_size(service) / MB, 1.15,
+                  "the pack", "MB")
+    senders = sorted(push.sent, key=lambda one: -push.sent[one])[:3]
+    row.notes = [", ".join(f"{f'host{one}' if one else 'this machine'} {push.sent[one] / MB:.2f}" for one in senders)]
+    return row
 
 
 def to_all(fleet: Shaped, name: str, one: float, is_image: bool = False) -> list[Figure]:
@@ -156,32 +163,32 @@ def to_all(fleet: Shaped, name: str, one: float, is_image: bool = False) -> list
     push = fleet.push(service)
     count = len(fleet.numbers)
     time_row = against(f"{name} to {count} hosts", push.wall, one, 1.3 if count <= 16 else 1.5, "one host")
-    time_row.notes = re.findall(r".*gets its own copy.*", push.output)
+    time_row.notes = push.fallbacks()
     return [time_row, busiest(fleet, f"{name} to {count} hosts", service, push)]
 
 
-def with_one_bad_host(fleet: Shaped, one: float) -> list[Figure]:
-    def others(name: str, bad: int) -> Figure:
+def with_one_bad_host(fleet: Shaped, one: float, bad: int) -> list[Figure]:
+    def others(name: str) -> Figure:
         push = fleet.push(fleet.add(), failing=bad)
         latest = max(push.seconds[host] for host in fleet.numbers if host != bad)
-        return against(f"the others, host{bad} {name}", latest, one, 2, "one host")
+        row = against(f"the others, host{bad} {name}", latest, one, 2, "one host")
+        row.notes = push.fallbacks()
+        return row
 
     rows = []
-    for bad in 1, fleet.random.choice(fleet.numbers[1:-2]):
-        with fleet.rules([bad], "tcp dport 21000-29999 drop"):
-            rows.append(others("firewalled", bad))
-        with fleet.rules([bad], f"limit rate over {fleet.rate // 80} bytes/second burst 65536 bytes drop"):
-            rows.append(others("receives at a tenth", bad))
-        fleet.shape(bad, fleet.rate // 10)
-        rows.append(others("sends at a tenth", bad))
-        fleet.shape(bad, fleet.rate)
-        with fleet.rules([bad], f"quota over {fleet.size // 4} bytes drop"):
-            rows.append(others("dies", bad))
-    full = fleet.numbers[-2]
-    services = "/opt/clusterctl/shim/state/transfers"
-    fleet.bed.exec(full, "mount", "-t", "tmpfs", "-o", f"size={fleet.size // 4}", "full", services)
-    rows.append(others("fills up", full))
-    fleet.bed.exec(full, "umount", "--lazy", services)
+    with fleet.rules([bad], "tcp dport 21000-29999 drop"):
+        rows.append(others("firewalled"))
+    with fleet.rules([bad], f"limit rate over {fleet.rate // 80} bytes/second burst 65536 bytes drop"):
+        rows.append(others("receives at a tenth"))
+    fleet.shape(bad, fleet.rate // 10)
+    rows.append(others("sends at a tenth"))
+    fleet.shape(bad, fleet.rate)
+    packs = "/opt/clusterctl/shim/state/transfers"
+    fleet.bed.exec(bad, "sh", "-ec", f"mkdir -p {packs}; mount -t tmpfs -o size={fleet.size // 4} full {packs}")
+    rows.append(others("fills up"))
+    fleet.bed.exec(bad, "umount", "--lazy", packs)
+    with fleet.rules([bad], f"quota over {fleet.size // 4} bytes drop"):
+        rows.append(others("dies"))
     return rows
 
 
@@ -251,7 +258,7 @@ def with_token(fleet: Shaped) -> list[Figure]:
 
 def run(options: Options) -> list[Figure]:
     sys.path += [str(TESTBED.parent), str(TESTBED.parents[1] / "e2e/support")]
-    parts = os.environ.get("BENCH_CHAIN", "directory,rsync,image,faults,firewalled,zones,token,masters").split(",")
+    parts = os.environ.get("BENCH_CHAIN", PARTS).split(",")
     rows = []
     counts = os.environ.get("BENCH_HOSTS", "5" if options.quick else "16,64").split(",")
     for index, count in enumerate(map(int, counts)):
@@ -260,7 +267,8 @@ def run(options: Options) -> list[Figure]:
             with fleet.throttle:
                 fleet.shape_all()
                 one = fleet.to_one_host()
-                rows.append(Figure("a directory to one host", "s", one, fleet.bare_upload(),
+                bare = fleet.bare_upload() if "bare" in parts else None
+                rows.append(Figure("a directory to one host", "s", one, bare,
                                    notes=[f"{fleet.size / MB:.1f} MB at {fleet.rate / MB:.1f} Mbit/s; "
                                           "the floor is a bare upload"]))
                 if "directory" in parts:
@@ -272,7 +280,9 @@ def run(options: Options) -> list[Figure]:
                 if "image" in parts:
                     rows += to_all(fleet, "an image", fleet.to_one_host(is_image=True), is_image=True)
                 if "faults" in parts:
-                    rows += with_one_bad_host(fleet, one)
+                    rows += with_one_bad_host(fleet, one, fleet.random.choice(fleet.numbers[1:-1]))
+                if "first" in parts:
+                    rows += with_one_bad_host(fleet, one, 1)
                 if "firewalled" in parts:
                     rows.append(with_all_firewalled(fleet))
                 if "zones" in parts:
