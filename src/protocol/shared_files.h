@@ -1,5 +1,5 @@
 // Asks which files an instance has in the host's /tmp, /var/tmp and /dev/shm. A sandbox would hide
-// them from it, and its new files from other programs.
+// them from it, and its new files from other programs. It also checks the sources of new mounts.
 #pragma once
 
 #include <string>
@@ -11,10 +11,12 @@ namespace cctl::protocol {
 
 struct SharedFilesRequest {
   InstanceRef instance;
+  std::vector<std::string> mounted{};  // the sources of its new mounts, which hide nothing
 };
 
 struct SharedFilesReply {
-  std::vector<std::string> paths{};  // a few that its account owns, or that its processes map
+  std::vector<std::string> paths{};  // a few that it owns, maps, connects to, or names as a socket
+  std::vector<std::string> missing{};  // those of `mounted` that the host lacks
 };
 
 CCTL_DECLARE_REQUEST(SharedFilesRequest);

@@ -273,7 +273,10 @@ Result<void> Daemon::start() {
   ops_.links().resume();
   ops_.ingress().followInstances();
   recreateAutoAccounts(host_.root);
-  emptyPrivateDirsAfterBoot(host_.root, remover_);
+  std::set<uid_t> accounts;
+  for (const InstanceRecord& one : host_.state.data().instances)
+    if (const auto uid = uidOfInstance(host_.root, one.ref)) accounts.insert(*uid);
+  emptyPrivateDirsAfterBoot(host_.root, accounts, remover_);
   supervisor_.resume();
   ops_.restores().undoInterrupted();
   // What it found and began is known to the next supervisor before any of it ends.

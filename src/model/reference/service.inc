@@ -297,7 +297,7 @@ R"json({
     ],
     "properties": {
      "host": {
-      "description": "The absolute path on the host. It must exist, unless `create` is set.",
+      "description": "The absolute path on the host. It must exist, unless `create` is set. Without `image`, the shim creates a directory right in `/tmp`, `/var/tmp`, `/dev/shm` or `/run`.",
       "type": [
        "string",
        "number",
@@ -321,7 +321,7 @@ R"json({
       "pattern": "^(true|True|TRUE|false|False|FALSE)$"
      },
      "create": {
-      "description": "Creates a missing directory as a copy of the image's, like a new volume. Only root can enter the parents that it creates. It needs exactly one host in `place.hosts`. Default: `false`.",
+      "description": "Creates a missing directory as a copy of the image's, like a new volume. Only root can enter the parents that it creates. It needs `image`, and exactly one host in `place.hosts`. Default: `false`.",
       "type": [
        "boolean",
        "string"
@@ -1739,7 +1739,7 @@ R"json({
    "additionalProperties": false,
    "properties": {
     "start_timeout": {
-     "description": "The time that an instance has to become ready, from 100ms to 1d. Default: `30s`, or `5m` while it waits for a port without `ready`.",
+     "description": "The time that an instance has to become ready, from 100ms to 1d. Default: `30s`, or `5m` if there is no `health.ready` and the instance must listen on a port.",
      "type": "string",
      "pattern": "^[0-9]+(ms|s|m|h|d)$"
     },

@@ -197,8 +197,6 @@ Result<SeenPlan> observeRollout(Operation& operation, const Wanted& all,
   if (wanted.from_checkout && !wanted.isMove())
     CCTL_CHECK(checkDoubtfulValues(operation, seen.planned));
   CCTL_CHECK(checkUserIsChosen(operation, wanted, seen.planned));
-  if (wanted.from_checkout && wanted.goal == Goal::kRollOut)
-    CCTL_CHECK(checkSandboxHidesNothing(operation, seen.planned));
   CCTL_TRY(seen.planned.intent.awaiting_restore, findAwaitingRestore(operation, seen.planned));
   CCTL_TRY(const bool awaits_owner, awaitsOwner(operation, known, seen.planned));
   if (awaits_owner) seen.planned.intent.awaiting_restore = intent.instances;
@@ -290,7 +288,7 @@ Result<void> checkTargetsFit(Operation& operation, const WantedService& wanted,
 
 }  // namespace
 
-std::map<ServiceName, uint64_t> teamNeedsOf(const Wanted& wanted, const Seen& seen) {
+TeamNeeds teamNeedsOf(const Wanted& wanted, const Seen& seen) {
   TeamNeeds needs;
   for (const WantedService& one : wanted.services) {
     if (one.goal != Goal::kRollOut) continue;
@@ -298,7 +296,7 @@ std::map<ServiceName, uint64_t> teamNeedsOf(const Wanted& wanted, const Seen& se
     const Placement& placed = placement.intent.instances;
     const size_t count =
         placed.size() + (one.isMove() ? instancesNotIn(placement.before, placed).size() : 0);
-    needs[one.service] = count * quotaOfInstance(one.manifest());
+    needs[one.service] = {.instances = count, .bytes = quotaOfInstance(one.manifest())};
   }
   return needs;
 }
@@ -338,16 +336,20 @@ Result<Seen> observe(Operation& operation, const Wanted& wanted, Depth depth, Se
     CCTL_TRY(known, observePlacements(operation, wanted));
   }
   if (depth == Depth::kPlacement) return known;
+  Refusals sandboxes;  // one edit of the manifests should answer them all
   for (const WantedService& one : wanted.services) {
     SeenService& seen = known.services.at(one.service);
     if (one.goal != Goal::kNone) {
       CCTL_TRY(seen.plan, one.hasSpec() ? observeRollout(operation, wanted, one, known)
                                         : observeRemoval(operation, wanted, one));
     }
+    if (one.from_checkout && one.goal == Goal::kRollOut)
+      sandboxes.add(checkNewSandbox(operation, seen.plan->planned));
     if (depth != Depth::kPreview) continue;
     CCTL_CHECK(observePreview(operation, wanted, one, seen));
     seen.busy_routes = findAbandonedRoutes(operation, one, known.ingress);
   }
+  CCTL_CHECK(sandboxes.result());
   return known;
 }
 

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <memory>
+#include <ranges>
 
 #include "model/config/defaults.h"
 #include "model/core/utf8.h"
@@ -55,30 +56,44 @@ Result<void> postponeSandbox(Operation& operation, const Desired& desired, Inten
   return {};
 }
 
-Result<void> checkSandboxHidesNothing(Operation& operation, const Planned& planned) {
+Result<void> checkNewSandbox(Operation& operation, const Planned& planned) {
   const Manifest& manifest = planned.intent.manifest();
-  if (!hasDefaultSandbox(manifest)) return {};
+  const auto mounted = manifest.openings.mounts | std::views::transform(&HostMount::host) |
+                       std::ranges::to<std::vector>();
   // The files of another user are no longer the service's.
-  std::vector<ObservedInstance> gaining = planned.snapshot.compared;
-  std::erase_if(gaining, [](const ObservedInstance& one) {
-    return !one.current || !one.difference.gains_sandbox || one.difference.changes_user;
+  const auto gains_default = [&](const ObservedInstance& one) {
+    return hasOwnHome(manifest) && !manifest.sandbox && one.difference.gains_sandbox &&
+           !one.difference.changes_user;
+  };
+  std::vector<ObservedInstance> asked = planned.snapshot.compared;
+  std::erase_if(asked, [&](const ObservedInstance& one) {
+    const bool mounts_anew =
+        !mounted.empty() && !one.difference.empty() && one.difference.takes == Takes::kNewProcess;
+    return !one.current || (!gains_default(one) && !mounts_anew);
   });
   auto replies = forEachOf<protocol::SharedFilesReply>(
-      operation.fleet, gaining, [&](const ObservedInstance& one) {
+      operation.fleet, asked, [&](const ObservedInstance& one) {
         return askHost<protocol::SharedFilesReply>(
-            operation.fleet, one.host, protocol::SharedFilesRequest{operation.ref(one.id)},
+            operation.fleet, one.host, protocol::SharedFilesRequest{operation.ref(one.id), mounted},
             operation.cancel);
       });
-  for (size_t i = 0; i < gaining.size(); ++i) {
+  for (const auto& [one, answer] : std::views::zip(asked, replies)) {
     // The rollout's policy decides about a host that was lost just now.
-    if (!replies[i] && replies[i].error().code == Code::kUnreachable) continue;
-    CCTL_TRY(const protocol::SharedFilesReply reply, std::move(replies[i]));
-    if (reply.paths.empty()) continue;
+    if (!answer && answer.error().code == Code::kUnreachable) continue;
+    CCTL_TRY(const protocol::SharedFilesReply reply, std::move(answer));
+    if (!reply.missing.empty())
+      return fail(Code::kRefused,
+                  "{}: nothing was changed: it mounts {}, which {} does not have; create it, or "
+                  "correct `mounts` in {}",
+                  manifest.service, printable(reply.missing.front()), one.host,
+                  manifest.where.file);
+    if (reply.paths.empty() || !gains_default(one)) continue;
     return fail(Code::kRefused,
                 "{}: nothing was changed: its new processes would get their own /tmp, /var/tmp and "
-                "/dev/shm, but {} on {} uses {}. Add `sandbox: basic` to {} if no other program "
-                "needs such files; otherwise add `mounts` for their directory, or `sandbox: off`",
-                manifest.service, gaining[i].id, gaining[i].host,
+                "/dev/shm, but {} on {} uses {}. Add `sandbox: basic` to {} if it shares no such "
+                "file with another program; otherwise add `mounts` for their directory, or "
+                "`sandbox: off`",
+                manifest.service, one.id, one.host,
                 printable(fmt::format("{}", fmt::join(reply.paths, ", ")), 300),
                 manifest.where.file);
   }

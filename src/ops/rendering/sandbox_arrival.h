@@ -14,7 +14,8 @@ namespace cctl::ops {
                                            Intent& intent);
 
 // kRefused if the default sandbox would part an instance from files that it has in the host's
-// temporary directories. Other programs may use those.
-[[nodiscard]] Result<void> checkSandboxHidesNothing(Operation& operation, const Planned& planned);
+// temporary directories. Other programs may use those. Also kRefused if the host of an instance
+// that is to be replaced lacks the source of a mount.
+[[nodiscard]] Result<void> checkNewSandbox(Operation& operation, const Planned& planned);
 
 }  // namespace cctl::ops

@@ -22,6 +22,7 @@
 #include "shim/os/workers.h"
 #include "shim/prepare/host_plans.h"
 #include "shim/runs/in_progress.h"
+#include "shim/storage/home.h"
 #include "shim/storage/mount_table.h"
 #include "shim/storage/presence.h"
 #include "shim/storage/record.h"
@@ -184,6 +185,8 @@ Result<BackupFindings> performStep(const Host& host, const GenerationSpec& spec,
       host.root, spec.backup->repository,
       Deadline::in(is_quick ? std::min(step.timeout, Restic::kAnswerTimeout) : step.timeout),
       counter);
+  if (step.kind == Kind::kSurvey || step.kind == Kind::kSave)
+    moveHomeIntoData(host.root, spec.dataOwner());
   if (step.kind == Kind::kSurvey) return surveyForBackup(host.root, spec, restic);
   if (step.kind == Kind::kDescribe) return describeData(host.root, spec, restic);
   if (step.kind == Kind::kMark) return markSnapshot(step.snapshot, restic);

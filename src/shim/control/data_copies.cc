@@ -10,6 +10,7 @@
 #include "shim/data/archive.h"
 #include "shim/data/lasting_files.h"
 #include "shim/data/volumes_mark.h"
+#include "shim/storage/home.h"
 #include "shim/storage/mount_table.h"
 #include "shim/storage/presence.h"
 #include "shim/storage/staging.h"
@@ -56,6 +57,7 @@ Result<protocol::DataInfo> inspectDataCopy(const std::string& root,
   const auto& [service, index] = request.instance;
   if (request.set_aside.contains('/'))
     return fail(Code::kBadInput, "the tag of a copy cannot contain a slash");
+  moveHomeIntoData(root, request.instance);
   CCTL_TRY(protocol::DataInfo info,
            inspectTree(request.set_aside.empty()
                            ? paths::dataDir(root, service, index)

@@ -21,6 +21,7 @@
 #include "shim/data/volumes_mark.h"
 #include "shim/host.h"
 #include "shim/runs/in_progress.h"
+#include "shim/storage/home.h"
 #include "shim/storage/presence.h"
 #include "shim/storage/room.h"
 #include "shim/storage/staging.h"
@@ -201,6 +202,7 @@ KeptRequest beginDataRead(const Parts& parts, Workers& workers,
   const auto begun = read->begin(
       workers, [dir, root = parts.host.root, request](int out) -> Result<protocol::DataSummary> {
         CCTL_CHECK(finishSwap(root, request.instance));
+        moveHomeIntoData(root, request.instance);
         CCTL_TRY(protocol::DataSummary summary,
                  packTree(dir, out, accountsOfData(root, request.instance), request.live));
         summary.backup = readStorageRecord(root, request.instance).backup;

@@ -5,13 +5,18 @@
 #include <algorithm>
 #include <array>
 #include <deque>
+#include <filesystem>
 #include <set>
 
 #include "base/file.h"
 #include "base/split.h"
+#include "protocol/generation_edits.h"
 #include "protocol/shared_files.h"
 #include "shim/data/entries.h"
 #include "shim/host.h"
+#include "shim/os/netlink.h"
+#include "shim/prepare/host_share.h"
+#include "shim/releases/generation_files.h"
 #include "shim/storage/account_dirs.h"
 #include "shim/storage/mount_table.h"
 #include "shim/supervise/crash_files.h"
@@ -57,17 +62,47 @@ void addOwnedFiles(uid_t uid, const std::string& root, std::set<std::string>& fo
     }
 }
 
+// The sockets of other programs that the instance is connected to, or that its command line,
+// environment or config names.
+void addUsedSockets(const std::vector<int>& pids, protocol::GenerationSpec spec,
+                    const std::string& root, std::set<std::string>& found) {
+  const Result<Fd> table = openSocketTable();
+  if (!table) return;
+  std::set<std::string> open_files;
+  std::error_code closed;
+  for (const int pid : pids)
+    for (const std::string& fd : entriesAt(fmt::format("/proc/{}/fd", pid)))
+      open_files.insert(
+          std::filesystem::read_symlink(fmt::format("/proc/{}/fd/{}", pid, fd), closed).string());
+  const auto texts = protocol::renderedTexts(spec);
+  for (const NamedSocket& socket : namedUnixSockets(*table))
+    if (mayBeShared(socket.path, root) &&
+        (open_files.contains(fmt::format("socket:[{}]", socket.peer)) ||
+         std::ranges::any_of(texts, [&](const auto* text) { return text->contains(socket.path); })))
+      found.insert(socket.path);
+}
+
 KeptRequest onSharedFiles(const Parts& parts, const protocol::SharedFilesRequest& request,
                           const Responder& responder) {
   const std::string& root = parts.host.root;
   std::set<std::string> found;
+  std::vector<int> pids;
   for (const RunningInstance& one : parts.supervisor.running())
-    if (one.ref == request.instance)
-      for (const int pid : one.processes()) addMappedFiles(pid, root, found);
-  if (parts.host.state.find(request.instance) != nullptr)
+    if (one.ref == request.instance) pids.append_range(one.processes());
+  for (const int pid : pids) addMappedFiles(pid, root, found);
+  if (const InstanceRecord* instance = parts.host.state.find(request.instance)) {
     if (const auto uid = uidOfInstance(root, request.instance); uid && *uid != 0)
       addOwnedFiles(*uid, root, found);
-  protocol::SharedFilesReply reply{{found.begin(), found.end()}};
+    if (auto spec = readGeneration(root, instance->ref, instance->current))
+      addUsedSockets(pids, std::move(*spec), root, found);
+  }
+  std::erase_if(found, [&](const std::string& path) {
+    return std::ranges::any_of(request.mounted, [&](const std::string& source) {
+      return path == source || isBelow(path, source);
+    });
+  });
+  protocol::SharedFilesReply reply{{found.begin(), found.end()},
+                                   findMissingSources(request.mounted)};
   reply.paths.resize(std::min(reply.paths.size(), kMostSharedFiles));
   responder.reply(protocol::encodeReply(reply));
   return nullptr;

@@ -60,14 +60,6 @@ std::string explainDenial(const protocol::GenerationSpec& spec, const protocol::
   };
   const Words missing = {"No such file", "ENOENT", "not found", "not exist",
                          "Directory nonexistent"};
-  if (spec.has_home && !spec.env.contains("HOME")) {
-    if (says({"not empty", "not an empty"}))
-      return "its data directory has `.home`; `env: {HOME: \"{{tmp_dir}}\"}` leaves that of a new "
-             "instance empty";
-    if (says(missing, {"/.home"}))
-      return "its home is created once its data directory has a file; until then, it needs "
-             "`mkdir -p $HOME`";
-  }
   const bool is_strict = spec.sandbox == Sandbox::kStrict;
   if (is_strict &&
       (says({"Read-only file system", "EROFS"}) || says(missing, {"/home/", "/root/"})))

@@ -91,7 +91,9 @@ Environment serviceEnvironment(const GenerationSpec& spec, const LaunchFacts& fa
   env["PYTHONUNBUFFERED"] = "1";         // or output reaches the log in blocks of 8 KiB
   env["PYTHONDONTWRITEBYTECODE"] = "1";  // it would be written into the release
   if (spec.has_home) {
-    env["HOME"] = paths::join(usedDataDir(facts.root, spec), paths::kHomeName);
+    env["HOME"] = spec.data_of.empty()
+                      ? paths::homeDir(facts.root, spec.service, spec.index)
+                      : paths::join(usedDataDir(facts.root, spec), paths::kHomeName);
     env["TMPDIR"] = paths::accountTmpDir(facts.root, facts.user.uid);
   }
   if (facts.time_zone) env["TZ"] = *facts.time_zone;

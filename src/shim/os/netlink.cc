@@ -8,6 +8,7 @@
 #include <linux/netfilter/nfnetlink.h>
 #include <linux/rtnetlink.h>
 #include <linux/sock_diag.h>
+#include <linux/unix_diag.h>
 #include <linux/veth.h>
 #include <net/if.h>
 #include <netinet/tcp.h>
@@ -244,6 +245,26 @@ Result<std::set<int>> listeningPorts(const Fd& table, const std::string& ip) {
     }
   }
   return ports;
+}
+
+std::vector<NamedSocket> namedUnixSockets(const Fd& table) {
+  unix_diag_req request{};
+  request.sdiag_family = AF_UNIX;
+  request.udiag_states = ~0U;
+  request.udiag_show = UDIAG_SHOW_NAME | UDIAG_SHOW_PEER;
+  const auto answers =
+      askKernel(table, SOCK_DIAG_BY_FAMILY, NLM_F_DUMP, rawBytes(request), "sock_diag");
+  std::vector<NamedSocket> found;
+  if (!answers) return found;
+  for (const std::string_view answer : *answers) {
+    const std::string_view attributes =
+        answer.substr(std::min(answer.size(), sizeof(unix_diag_msg)));
+    if (const std::string_view name = findNetlinkAttribute(attributes, UNIX_DIAG_NAME);
+        name.starts_with('/'))
+      found.push_back({std::string(name.substr(0, name.find('\0'))),
+                       fromRawBytes<uint32_t>(findNetlinkAttribute(attributes, UNIX_DIAG_PEER))});
+  }
+  return found;
 }
 
 bool hasUnreadBytes(const Fd& table, const std::set<std::string>& ips) {

@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <set>
 #include <string>
+#include <vector>
 
 #include "base/fd.h"
 #include "base/result.h"
@@ -55,6 +56,13 @@ bool hasUnreadBytes(const Fd& table, const std::set<std::string>& ips);
 // The local and the peer's port of each TCP connection that has received bytes, and sent no answer,
 // or whose answer waits for a slow reader.
 std::set<std::pair<int, int>> unansweredConnections(const Fd& table);
+
+// The Unix sockets that are bound to a path, and the server's ends of their connections.
+struct NamedSocket {
+  std::string path;
+  uint32_t peer = 0;  // the inode of the client's end
+};
+std::vector<NamedSocket> namedUnixSockets(const Fd& table);
 
 // `name` is a path below /proc/sys/net/ipv4, in the caller's network.
 [[nodiscard]] Result<void> setIpv4Option(const std::string& name, std::string_view value);

@@ -21,6 +21,7 @@
 #include "shim/releases/generation_files.h"
 #include "shim/releases/private_files.h"
 #include "shim/storage/account_dirs.h"
+#include "shim/storage/home.h"
 #include "shim/storage/record.h"
 #include "shim/supervise/crash_files.h"
 
@@ -163,6 +164,7 @@ class HostStorage final : public Storage {
     // NOLINTNEXTLINE(performance-unnecessary-copy-initialization): it may lie in the record.
     const InstanceRef ref = removed;
     std::ignore = removePastSecrets(host_.root, ref);
+    removeHome(host_.root, ref);
     if (const auto log = logs_.extract(ref); !log.empty()) log.mapped()->close();
     host_.state.erase(ref);
     ::unlink(paths::currentLink(host_.root, ref.service, ref.index).c_str());

@@ -25,6 +25,7 @@
 #include "shim/platform/tree_members.h"
 #include "shim/prepare/host_plans.h"
 #include "shim/releases/generation_files.h"
+#include "shim/storage/home.h"
 #include "shim/supervise/collected_cores.h"
 #include "shim/supervise/crash_files.h"
 
@@ -172,6 +173,7 @@ class HostTree final : public ProcessTree {
 
   bool hasLastingFiles() const override {
     const protocol::InstanceRef owner = spec_.dataOwner();
+    moveHomeIntoData(host_.root, owner);
     const auto files = findLastingFiles(paths::dataDir(host_.root, owner.service, owner.index),
                                         {"."}, {}, Debris::kIgnored);
     return !files || !files->empty();

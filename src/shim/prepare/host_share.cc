@@ -7,14 +7,13 @@
 #include <array>
 #include <charconv>
 #include <filesystem>
+#include <ranges>
 
 #include "base/file.h"
-#include "protocol/generation_edits.h"
-#include "shim/data/entries.h"
-#include "shim/decide/guest_rules.h"
 #include "shim/launch/sandbox_plan.h"
 #include "shim/os/core_pattern.h"
 #include "shim/storage/account_dirs.h"
+#include "shim/storage/home.h"
 #include "shim/storage/mount_table.h"
 
 namespace cctl::shim {
@@ -33,32 +32,16 @@ uint64_t halfOfHostsProcesses() {
   return least / 2;
 }
 
-// Programs such as initdb refuse a directory that is not empty. So a program that is told to use
-// the data directory itself gets its home only once it has written there.
-bool mustKeepEmpty(const std::string& data_dir, GenerationSpec spec) {
-  if (!entriesAt(data_dir, 1).empty()) return false;
-  return std::ranges::any_of(protocol::renderedTexts(spec), [&](const std::string* text) {
-    for (size_t at = text->find(data_dir); at != std::string::npos; at = text->find(data_dir, at)) {
-      at += data_dir.size();
-      const std::string_view rest = std::string_view(*text).substr(at);
-      const size_t name = rest.starts_with('/') ? 1 : 0;
-      if (name == rest.size() || std::string_view(" \t\n\"';").contains(rest[name])) return true;
-    }
-    return false;
-  });
-}
-
 // A boot empties these directories, so the shim creates a mount's source that lies right in one.
 // It creates nothing deeper, where another user could have put a symbolic link on the way.
-bool isVolatileSource(const HostMount& mount) {
+bool isVolatileSource(const std::string& path) {
   constexpr std::array kVolatileDirs{"/tmp", "/var/tmp", "/dev/shm", "/run"};
-  return std::ranges::contains(kVolatileDirs,
-                               std::filesystem::path(mount.host).parent_path().string());
+  return std::ranges::contains(kVolatileDirs, std::filesystem::path(path).parent_path().string());
 }
 
 void makeVolatileSources(const GenerationSpec& spec) {
   for (const HostMount& mount : spec.openings.mounts)
-    if (isVolatileSource(mount) && ::mkdir(mount.host.c_str(), 0700) == 0)
+    if (isVolatileSource(mount.host) && ::mkdir(mount.host.c_str(), 0700) == 0)
       ::chmod(mount.host.c_str(), 01777);
 }
 
@@ -75,12 +58,19 @@ SandboxFacts observeForSandbox(const std::string& root, const GenerationSpec& sp
 
 }  // namespace
 
+std::vector<std::string> findMissingSources(std::vector<std::string> sources) {
+  std::erase_if(sources,
+                [](const std::string& path) { return isVolatileSource(path) || exists(path); });
+  return sources;
+}
+
 Result<void> checkMountSources(const GenerationSpec& spec) {
-  for (const HostMount& mount : spec.openings.mounts)
-    if (!isVolatileSource(mount) && !exists(mount.host))
-      return fail(Code::kRefused, "{} mounts {}, which this host does not have", spec.service,
-                  mount.host);
-  return {};
+  const std::vector<std::string> missing =
+      findMissingSources(spec.openings.mounts | std::views::transform(&HostMount::host) |
+                         std::ranges::to<std::vector>());
+  if (missing.empty()) return {};
+  return fail(Code::kRefused, "{} mounts {}, which this host does not have", spec.service,
+              missing.front());
 }
 
 Result<void> checkHostCanSandbox(const GenerationSpec& spec) {
@@ -100,8 +90,7 @@ Result<void> addHostShare(const std::string& root, const GenerationSpec& spec, c
   // A check or a dump may run while a restore fills the directory.
   if (spec.has_home && !spec.env.contains("HOME") && launch.purpose != Purpose::kProbe &&
       launch.purpose != Purpose::kDump)
-    if (const std::string data = usedDataDir(root, spec); !mustKeepEmpty(data, spec))
-      makeHome(data, user);
+    makeHome(root, spec, user);
   if (!has_sandbox) return {};
   makeVolatileSources(spec);
   CCTL_TRY(launch.sandbox, planSandbox(spec, observeForSandbox(root, spec, user.uid)));

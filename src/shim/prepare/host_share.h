@@ -11,6 +11,8 @@ namespace cctl::shim {
                                         const protocol::GenerationSpec& spec, const User& user,
                                         Launch& launch);
 
+// Those sources of mounts that the host lacks, and that the shim does not create.
+std::vector<std::string> findMissingSources(std::vector<std::string> sources);
 // kRefused if the host lacks a path that a plain program mounts.
 [[nodiscard]] Result<void> checkMountSources(const protocol::GenerationSpec& spec);
 

@@ -84,16 +84,8 @@ Result<void> makePrivateDirs(const std::string& root, const User& user) {
   return {};
 }
 
-// The program reports it if it needs a home that could not be created.
-void makeHome(const std::string& data_dir, const User& user) {
-  const Fd data(::open(data_dir.c_str(), O_PATH | O_DIRECTORY | O_CLOEXEC));
-  if (!data || ::mkdirat(data.get(), paths::kHomeName, 0700) != 0) return;
-  const Fd home(::openat(data.get(), paths::kHomeName, kOpenEntry | O_DIRECTORY));
-  if (!home || ::fchown(home.get(), user.uid, user.gid) != 0)
-    ::unlinkat(data.get(), paths::kHomeName, AT_REMOVEDIR);
-}
-
-void emptyPrivateDirsAfterBoot(const std::string& root, Background& remover) {
+void emptyPrivateDirsAfterBoot(const std::string& root, const std::set<uid_t>& in_use,
+                               Background& remover) {
   const std::string all = paths::accountsDir(root);
   const std::vector<std::string> names = entriesAt(all);
   const auto mark = std::ranges::find_if(
@@ -104,7 +96,9 @@ void emptyPrivateDirsAfterBoot(const std::string& root, Background& remover) {
   } else if (*mark != this_boot) {
     for (const std::string& name : names)
       if (const auto uid = parseAccountId(name))
-        std::ignore = discardDir(paths::accountTmpDir(root, *uid), all);
+        std::ignore = discardDir(in_use.contains(*uid) ? paths::accountTmpDir(root, *uid)
+                                                       : paths::accountDir(root, *uid),
+                                 all);
     std::ignore = ::rename(paths::join(all, *mark).c_str(), paths::join(all, this_boot).c_str());
   }
   removeDiscarded(remover, all);

@@ -1,8 +1,9 @@
-// Creates and removes the directories of model/core/account_paths.h. Their parents belong to root,
+// Creates and removes the temporary directories of accounts. Their parents belong to root,
 // so that no service can put a link in their place.
 #pragma once
 
 #include <map>
+#include <set>
 #include <string>
 
 #include "base/result.h"
@@ -17,11 +18,10 @@ std::map<std::string, std::string> privateDirsOf(const std::string& root, uid_t 
 // Creates those that are missing. An account of `user: auto` can also enter them from outside.
 [[nodiscard]] Result<void> makePrivateDirs(const std::string& root, const User& user);
 
-// Creates HOME in the data directory, if that exists.
-void makeHome(const std::string& data_dir, const User& user);
-
-// Empties each account's /tmp, once in each boot. Call it before any service starts.
-void emptyPrivateDirsAfterBoot(const std::string& root, Background& remover);
+// Empties each account's /tmp, once in each boot. Of an account that is not `in_use`, it removes
+// everything. Call it before any service starts.
+void emptyPrivateDirsAfterBoot(const std::string& root, const std::set<uid_t>& in_use,
+                               Background& remover);
 
 // For an account that has no instance on this host any more.
 void removePrivateDirs(const std::string& root, uid_t uid, Background& remover);

@@ -15,6 +15,7 @@
 #include "shim/image/image_user.h"
 #include "shim/logs/log_file.h"
 #include "shim/os/default_user.h"
+#include "shim/storage/home.h"
 #include "shim/storage/owner_rules.h"
 
 namespace cctl::shim {
@@ -163,6 +164,7 @@ Result<void> noteFormerOwners(const std::string& root, const InstanceRef& ref, c
   const std::string dir = paths::dataDir(root, ref.service, ref.index);
   const std::optional<OwnerIds> top = ownerOfDir(dir);
   if (!top || top->uid == user.uid) return {};
+  moveHomeIntoData(root, ref);  // so that it passes to the new user too
   if (top->uid == 0 && entriesAt(dir, 1).empty() &&
       std::ranges::all_of(entriesAt(paths::logDir(root, ref.service, ref.index)), isShimLogName))
     return {};  // it is new

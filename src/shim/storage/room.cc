@@ -104,6 +104,9 @@ void addInstanceTrees(const std::string& root, const protocol::InstanceRef& ref,
   const auto& [service, index] = ref;
   const std::string of = fmt::format(" of {}/{}", service, index);
   counter.add("data" + of, paths::dataDir(root, service, index));
+  if (const std::string home = paths::homeDir(root, service, index);
+      withoutLinks(home).ends_with("/home"))
+    counter.add("home" + of, home);
   counter.add("logs" + of, paths::logDir(root, service, index));
   counter.add("cores" + of, paths::coreDir(root, service, index));
   if (struct stat info{}; ::stat(paths::coreDir(root, service, index).c_str(), &info) == 0)

@@ -9,6 +9,13 @@ from misdeeds import ATTEMPTS, HARMLESS, SLEEP, MisdeedsCase
 from network_harness import NetworkCase
 
 INSTANCE = "services/app/instances/0"
+SOCKET_SERVER = """import os, socket
+os.umask(0); os.mkdir("/tmp/db")
+server = socket.create_server("/tmp/db/sock", family=socket.AF_UNIX)
+clients = [server.accept() for _ in range(99)]"""
+SOCKET_CLIENT = """import socket, time
+client = socket.socket(socket.AF_UNIX); client.connect("/tmp/db" + "/sock")
+open("connected.log", "w"); time.sleep(9999)"""
 
 
 class Levels(MisdeedsCase):
@@ -51,15 +58,16 @@ class Account(SandboxCase):
         self.service("app", 1, SLEEP)
         c.run("deploy", "app")
         self.shell("touch /tmp/a /var/tmp/b /dev/shm/c $HOME/d; ln $TMPDIR/a renamed; rm renamed")
-        listing = "ls /tmp/a /var/tmp/b /dev/shm/c .home/d 2>/dev/null | xargs"
+        listing = "ls /tmp/a /var/tmp/b /dev/shm/c 2>/dev/null | xargs; ls $HOME"
         c.run("restart", "app", "--yes")
         c.kill_shim(1)
         c.run("bootstrap")
-        self.assertEqual(self.shell(listing), ".home/d /dev/shm/c /tmp/a /var/tmp/b")
+        self.assertEqual(self.shell(listing), "/dev/shm/c /tmp/a /var/tmp/b\nd")
+        c.bed.exec(1, "mkdir -p /opt/clusterctl/tmp/4711/var")  # of an account without an instance
         c.bed.shutdown(1)
         c.bed.boot(1)
         c.await_host(1)
-        self.assertEqual(self.shell(listing), ".home/d /var/tmp/b")
+        self.assertEqual(self.shell(listing), "/var/tmp/b\nd")
         c.run("retire", "app", "--yes")
         wait_for(lambda: not list(Path(c.live_path(1, "tmp")).glob("*/")), what="the removal of its files")
 
@@ -74,33 +82,36 @@ class Account(SandboxCase):
 
     def test_a_home_moves_with_the_data_and_leaves_a_new_data_directory_empty(self):
         c = self.cluster(2)
-        script = '[ -e rows ] || { [ -z "$(ls -A $0)" ]; touch rows; }; exec sleep 9999'
-        self.service("app", 1, ["/bin/sh", "-ec", script, "{{data_dir}}"], stateful=True,
-                     place={"group": "all", "count": 1}, health={"ready": {"exec": ["/usr/bin/test", "-e", "rows"]}})
+        script = 'touch $HOME/.rc; [ -e rows ] || { [ -z "$(ls -A)" ]; touch rows; }; exec sleep 9999'
+        self.service("app", 1, ["/bin/sh", "-ec", script], stateful=True, place={"group": "all", "count": 1},
+                     health={"ready": {"exec": ["/usr/bin/test", "-e", "rows"]}})
         c.run("deploy", "app")
         self.shell("echo kept >$HOME/note")
         c.run("migrate", "app/0", "--to", "host2", "--yes")
         self.assertEqual(self.shell("cat $HOME/note; echo $CLUSTERCTL_HOST").split(), ["kept", "host2"])
 
-    def test_a_home_elsewhere_leaves_the_data_directory_empty(self):
+    def test_an_unused_home_stays_out_of_the_data_and_a_used_one_passes_to_a_new_user(self):
         c = self.cluster(1)
-        run = ["/bin/sh", "-c", '[ -z "$(ls -A)" ] && exec sleep 9999; echo "it is not empty"; exit 1']
-        self.service("first", 1, run)
-        self.assertIn("its data directory has `.home`", c.run("deploy", "first", check=3).stdout)
-        self.service("app", 1, run, env={"HOME": "{{tmp_dir}}"})
+        self.service("app", 1, SLEEP, stateful=True)
         c.run("deploy", "app")
+        self.shell("touch rows")
+        c.run("restart", "app", "--yes")
+        c.run("data", "list")
+        self.assertEqual(self.shell("ls -A; echo kept >$HOME/note"), "rows")
+        self.service("app", 1, SLEEP, stateful=True, user="nobody")
+        c.run("deploy", "app", "--yes")
+        self.assertEqual(self.shell("cat .home/note"), "kept")
 
-    def test_a_missing_mount_is_created_in_tmp_and_named_elsewhere(self):
+    def test_a_missing_mount_is_created_in_tmp_and_refused_before_a_stop_elsewhere(self):
         c = self.cluster(1)
         self.service("app", 1, SLEEP, stateful=True, mounts=[{"host": "/tmp/sockets"}])
         c.run("deploy", "app")
         self.shell("touch /tmp/sockets/mine")
         c.bed.exec(1, "test -e /tmp/sockets/mine")
         self.service("app", 1, SLEEP, stateful=True, mounts=[{"host": "/srv/absent"}])
-        done = c.run("deploy", "app", check=None)
-        self.assertNotEqual(done.returncode, 0)
-        self.assertIn("mounts /srv/absent, which this host does not have", done.stdout + done.stderr)
-        self.shell("test -e /tmp/sockets/mine")
+        before = self.pid()
+        self.assertIn("mounts /srv/absent, which host1 does not have", c.run("deploy", "app", check=77).stderr)
+        self.assertEqual(self.pid(), before)
 
     def test_it_binds_a_low_port_and_gets_the_log_files_of_root(self):
         c = self.cluster(1)
@@ -177,6 +188,28 @@ class Arrival(SandboxCase):
         self.assertTrue(self.has_sandbox() and self.has_sandbox(2))
         c.run("rollback", "app", "--yes")
         self.assertFalse(self.has_sandbox())
+
+    def test_it_names_every_client_of_a_socket_that_it_would_hide(self):
+        c = self.cluster(1)
+        self.service("server", 1, ["/usr/bin/python3", "-c", SOCKET_SERVER], user="root",
+                     health={"ready": {"exec": ["/usr/bin/test", "-S", "/tmp/db/sock"]}})
+        c.run("deploy", "server")
+        connected = {"run": ["/usr/bin/python3", "-c", SOCKET_CLIENT],
+                     "health": {"ready": {"exec": ["/usr/bin/test", "-e", "connected.log"]}}}
+        clients = {"connected": connected, "configured": {"run": SLEEP, "env": {"DB": "unix:///tmp/db/sock"}}}
+
+        def apply(check, **keys):
+            for name, own in clients.items():
+                self.service(name, 1, **own, **keys)
+            return c.run("apply", "--yes", check=check).stderr
+
+        for name, own in clients.items():
+            self.service(name, 1, **own, sandbox="off")
+            c.run("deploy", name)
+        refusal = apply(77, mounts=[{"host": "/srv"}])
+        for name in clients:
+            self.assertIn(f"{name}/0 on host1 uses /tmp/db/sock", refusal)
+        apply(0, mounts=[{"host": "/tmp/db"}])
 
 
 if __name__ == "__main__":
