@@ -14,6 +14,7 @@
 #include "serve/alerts/alert_messages.h"
 #include "serve/alerts/alert_targets.h"
 #include "serve/alerts/test_alerts.h"
+#include "serve/api/access.h"
 
 namespace cctl::cli {
 namespace {
@@ -26,9 +27,14 @@ Result<int> listAlerts(Context& context) {
   if (const auto masters = ops::readSupervision(operation->registers);
       masters && !masters->has_leader)
     context.progress().warning("", "no master leads, so alerts are neither raised nor resolved");
+  const auto is_hidden = [&](const std::string& service) {
+    return context.hasLimitedToken() &&
+           !serve::mayReadService(*context.backend()->reader(), service, operation->inventory());
+  };
   std::vector<serve::Alert> open;
   Table alerts({"SINCE", "EVENT", "ALERT"});
   for (const auto& [key, one] : state.open) {
+    if (is_hidden(one.alert.service)) continue;
     open.push_back(one.alert);
     alerts.add({formatTime(one.alert.at), one.alert.event, one.alert.text});
   }
@@ -36,6 +42,7 @@ Result<int> listAlerts(Context& context) {
   Table silenced({"SILENCE", "UNTIL", "EVENT", "HOST", "SERVICE", "BY", "REASON"});
   const auto or_any = [](const std::string& text) { return text.empty() ? "any" : text; };
   for (const serve::Silence& one : silences) {
+    if (is_hidden(one.service)) continue;
     silences_json.push_back(serve::silenceJson(one));
     silenced.add({one.id, formatTime(one.until), or_any(one.event), or_any(one.host),
                   or_any(one.service), one.by, one.reason});

@@ -25,6 +25,8 @@
 #include "ops/etcd/etcd_cluster.h"
 #include "ops/queries/status_feed.h"
 #include "ops/queries/status_snapshots.h"
+#include "ops/teams/team_services.h"
+#include "serve/api/access.h"
 #include "serve/api/token_advice.h"
 #include "serve/core/member_monitor.h"
 #include "serve/core/observed_cluster.h"
@@ -45,13 +47,45 @@ struct StatusView {
   WallTime now{};
 };
 
+// The target of a limited token that has named none: it has no name, and the token's deployed
+// services as its processes. Without a quorum, those are the ones in the master's inventory.
+Result<Target> targetOfToken(Context& context) {
+  CCTL_TRY(const Inventory* inventory, context.inventory());
+  Target target;
+  if (auto deployed = ops::deployedServices(context.backend()->registers()))
+    target.processes = std::move(*deployed);
+  else
+    for (const auto& [name, manifest] : inventory->services) target.processes.push_back(name);
+  std::erase_if(target.processes, [&](const ServiceName& name) {
+    return !serve::mayReadService(*context.backend()->reader(), name.str(), *inventory);
+  });
+  return target;
+}
+
+bool isTargetOfToken(const std::optional<Target>& target) {
+  return target && target->service.empty();
+}
+
+// Empty for an operator, and for a token without a team.
+std::string teamOfReader(const Context& context) {
+  return context.hasLimitedToken() ? context.backend()->reader()->limits.team : "";
+}
+
+// The other problems of hosts and of the cluster can name any service.
+bool namesNoOtherService(const serve::ClusterProblem& problem) {
+  using enum serve::ProblemKind;
+  constexpr serve::ProblemKind kKinds[] = {kNoQuorum, kNoLeader, kBrake, kFailoverPaused, kHost};
+  return !problem.service.empty() || std::ranges::contains(kKinds, problem.kind);
+}
+
 Result<StatusView> probeStatus(Context& context, const std::optional<Target>& target) {
   StatusView view;
   CCTL_TRY(view.hosts, context.limitedHosts());
   CCTL_TRY(ops::Operation * operation, context.operation());
   // JSON has the figures of every host.
   if (target && !context.json() && view.hosts.size() == operation->inventory().hosts.size())
-    view.hosts = ops::connectForStatus(*operation, target->services());
+    view.hosts = ops::connectForStatus(
+        *operation, isTargetOfToken(target) ? target->processes : target->services());
   view.is_limited = view.hosts.size() < operation->inventory().hosts.size();
   operation->fleet.begin(operation->inventory().registry_hosts, ops::Need::kShim);
   operation->fleet.begin(view.hosts, ops::Need::kShim);
@@ -64,6 +98,12 @@ Result<StatusView> probeStatus(Context& context, const std::optional<Target>& ta
       std::erase_if(report->status.links, [&](const protocol::LinkStatus& link) {
         return !target->includes(ServiceName(link.service));
       });
+  // The faults and the disks of a host can name any service too.
+  for (auto& [host, report] : view.reports)
+    if (report && context.hasLimitedToken()) {
+      report->status.faults = {};
+      report->status.disks.clear();
+    }
   for (auto& [host, error] : errors) view.reports.emplace(host, fail(std::move(error)));
   view.wanted = ops::readWanted(*operation);
   ops::addDetails(*operation, view.reports, target ? &*target : nullptr, view.wanted);
@@ -189,10 +229,34 @@ serve::ClusterProblems problemsOf(Context& context, const StatusView& view,
   std::erase_if(problems, [&](const serve::ClusterProblem& one) {
     return target && target->index && one.index && one.index != target->index;
   });
+  if (isTargetOfToken(target) || !teamOfReader(context).empty())
+    std::erase_if(problems, std::not_fn(namesNoOtherService));
   if (context.inMaster() && context.backend()->reader() != nullptr)
     serve::fitStepsToToken(*context.backend()->reader(), serve::AdviceReader::kCommandLine,
                            **context.inventory(), problems);
   return problems;
+}
+
+struct TeamQuota {
+  std::string team;
+  uint64_t used = 0;  // bytes
+  uint64_t allowed = 0;
+};
+
+// A team's token sees its own, and a status of the whole cluster has all.
+std::vector<TeamQuota> teamQuotasOf(Context& context, const StatusView& view,
+                                    const std::optional<Target>& target) {
+  const Inventory& inventory = **context.inventory();
+  const auto count_instances = [&](const ServiceName& service) {
+    const auto found = view.wanted.desired.find(service);
+    return found != view.wanted.desired.end() ? found->second.placement.size() : 0;
+  };
+  std::vector<TeamQuota> quotas;
+  for (const auto& [name, team] : inventory.teams)
+    if (!view.wanted.error && (!target || name == teamOfReader(context)))
+      quotas.push_back(
+          {name, ops::usedMemoryOfTeam(inventory, team, count_instances), team.memory});
+  return quotas;
 }
 
 std::string statusText(Context& context, const StatusView& view,
@@ -260,6 +324,11 @@ std::string statusText(Context& context, const StatusView& view,
                           mark.draining
                               ? mark.unfinished(host)
                               : fmt::format("drained by {} at {}", mark.by, formatTime(mark.at)));
+  for (const TeamQuota& one : teamQuotasOf(context, view, target))
+    text += painter.paint(one.used > one.allowed ? Style::kWarn : Style::kPlain,
+                          fmt::format("team {}: {} of its {} of memory in use", one.team,
+                                      humanSize(one.used), humanSize(one.allowed))) +
+            "\n";
   text += leaderText(view.wanted.supervision);
   if (view.wanted.error)
     text +=
@@ -305,6 +374,7 @@ Json statusJson(Context& context, const StatusView& view, const std::optional<Ta
 }
 
 Result<std::optional<Target>> parseOptionalTarget(Context& context, const std::string& text) {
+  if (text.empty() && context.hasLimitedToken()) return targetOfToken(context);
   if (text.empty()) return std::optional<Target>();
   CCTL_TRY(const Target target, targetNamed(context, text));
   // Before the registry is asked: --limit narrows what is shown.
@@ -496,6 +566,8 @@ Result<int> runStatus(Context& context, const WatchOptions& options) {
     addOutageJson(outagesOf(context, view, target), all);
     all["routes"] = routesJson(view.wanted.ingress, target);
     all["problems"] = problemListJson(problemsOf(context, view, target));
+    for (const TeamQuota& one : teamQuotasOf(context, view, target))
+      all["teams"][one.team] = {{"memory_used", one.used}, {"memory_quota", one.allowed}};
     if (options.strict) all["not_ready"] = not_ready(view);
     return all;
   };

@@ -65,7 +65,7 @@ StrictStatus strictStatus(const HostReports& reports, const ops::WantedView& wan
   StrictStatus verdict;
   for (const InstanceId& id : expected)
     if (!ready.contains(id) && (!target || target->covers(id))) verdict.not_ready.insert(id.text());
-  if (target && !wanted.error)
+  if (target && !target->service.empty() && !wanted.error)
     for (const ServiceName& service : target->services())
       if (const Target one{service, target->index}; !isDeployed(wanted, one))
         verdict.not_ready.insert(one.text());

@@ -125,8 +125,9 @@ Result<const Manifest*> Inventory::service(std::string_view name) const {
     return fail(Code::kBadInput, "there is no service \"{}\"; add `consul` to cluster.yaml", name);
   if (const Team* owner = teamOf(ServiceName(std::string(name))))
     return fail(Code::kBadInput,
-                "the team {} has not deployed \"{}\"; it does so from its own repository",
-                owner->name, printable(name));
+                "there is no manifest for \"{}\"; the team {} has that name, and deploys it from "
+                "its own repository",
+                printable(name), owner->name);
   if (is_partial)
     return fail(Code::kBadInput,
                 "cannot look up \"{}\" while a manifest in {} has errors; 'clusterctl validate' "

@@ -37,6 +37,10 @@ class TeamFaults {
     lines_.push_back(fmt::format("`{}` {}; an operator can change `teams.{}.{}` in cluster.yaml",
                                  printable(key), rule, team.name, entry));
   }
+  // A mistake that the manifest's author can correct.
+  void addMistake(std::string_view key, std::string_view what, std::string_view fix) {
+    lines_.push_back(fmt::format("`{}` {}; {}", printable(key), what, fix));
+  }
   bool empty() const { return lines_.empty(); }
   Result<void> result(std::string_view service) const {
     if (lines_.empty()) return {};
@@ -144,6 +148,9 @@ class TeamRules {
       if (!team_.used_services.contains(link.target))
         faults_.add(key, fmt::format("leads to {}, which the team may not use", link.target), team_,
                     "uses");
+      else if (link.ordered && manifest_.team.empty())
+        faults_.addMistake(key, "leads to another owner's service, and is ordered by default",
+                           "give it `ordered: false`");
       else if (link.ordered)
         faults_.add(key + ".ordered", "must be false for another owner's service");
       else if (leadsToLocalPort(inventory_, link))
@@ -221,7 +228,9 @@ class TeamRules {
   // The reader bounds `reserve` by `memory`, and the shim bounds `nproc`.
   void checkLimits() {
     const Limits& limits = manifest_.limits;
-    if (!limits.memory) faults_.add("limits.memory", "is missing, and counts for the team's quota");
+    if (!limits.memory)
+      faults_.addMistake("limits.memory", "is missing",
+                         "add it, because the team's quota counts it");
     if (limits.nofile > kMostTeamOpenFiles)
       faults_.add("limits.nofile", fmt::format("may be at most {}", kMostTeamOpenFiles));
     if (limits.scheduling.nice.value_or(0) < 0) faults_.add("limits.nice", "must not be negative");
@@ -267,7 +276,8 @@ class TeamRules {
 
   void requireOwnSecret(const std::string& name) {
     if (!manifest_.secret_sources.contains(name))
-      faults_.add("secret." + name, "is not in the team's `secrets`");
+      faults_.addMistake("secret." + name, "is not in the team's `secrets`",
+                         "correct the name, or add it there");
   }
 
   void checkSecretNames() {

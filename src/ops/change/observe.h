@@ -4,6 +4,7 @@
 #include "ops/artifacts/stage.h"
 #include "ops/change/seen.h"
 #include "ops/core/command_snapshot.h"
+#include "ops/teams/team_admission.h"
 
 namespace cctl::ops {
 
@@ -31,6 +32,6 @@ Staging stagingOf(const WantedService& wanted, const SeenPlacement& placement,
                   const std::string& spec);
 
 // What each service would take of its team's quota. `seen` must have the placements.
-std::map<ServiceName, uint64_t> teamNeedsOf(const Wanted& wanted, const Seen& seen);
+TeamNeeds teamNeedsOf(const Wanted& wanted, const Seen& seen);
 
 }  // namespace cctl::ops

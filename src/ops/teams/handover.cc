@@ -48,7 +48,7 @@ Result<OwnerChange> handOver(const Inventory& inventory, const Team& team, const
   const Inventory with_spec = withSpec(inventory, {deployed.manifest, deployed.templates, {}});
   if (const auto admitted = checkTeamManifest(with_spec, team, deployed.manifest); !admitted)
     return fail(Code::kRefused,
-                "{}\nto hand {} over to the team {}, first deploy it without that, or retire it",
+                "{}\nto hand {} over to the team {}, first correct and deploy it, or retire it",
                 admitted.error().message, name, team.name);
   ValueNames values = valuesUsedBy(with_spec, deployed.manifest).names;
   for (const std::string& secret : ingressSecretsOf(deployed.manifest))

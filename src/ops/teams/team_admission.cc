@@ -11,13 +11,13 @@
 #include "ops/state/lock.h"
 #include "ops/state/open_change.h"
 #include "ops/state/read_sets.h"
-#include "ops/teams/team_record.h"
 #include "registry/register_snapshot.h"
 
 namespace cctl::ops {
 namespace {
 
 constexpr std::ptrdiff_t kMostNamesOfTeam = 1'000;  // so that no team fills the register
+constexpr size_t kMostRoutesOfTeam = 25;            // or one for each of its domains
 
 // The services, and the applications whose releases and account they use.
 std::set<ServiceName> withRelatives(const Inventory& inventory,
@@ -48,12 +48,11 @@ ServiceName findEarlierUse(const Inventory& inventory, const TeamClaims& claims,
 }
 
 // The platform may have given a domain away without having applied its own manifests.
-Result<void> checkDomainsAreFree(Operation& operation, const Team& team, const Manifest& manifest) {
-  if (manifest.routes.empty() || !operation.inventory().ingress) return {};
-  CCTL_TRY(const IngressRecord record, readIngressRecord(operation.registers));
+Result<void> checkDomainsAreFree(const Inventory& inventory, const Team& team,
+                                 const Manifest& manifest, const IngressRecord& record) {
   for (const HttpRoute& route : record.routes)
     if (std::ranges::contains(manifest.routes, route.host, &HttpRoute::host) &&
-        !checkTeamName(operation.inventory(), team, ServiceName(route.service)))
+        !checkTeamName(inventory, team, ServiceName(route.service)))
       return fail(Code::kRefused,
                   "{}: nothing was changed: another owner's service still has a route for {}; an "
                   "operator must remove that first",
@@ -61,39 +60,88 @@ Result<void> checkDomainsAreFree(Operation& operation, const Team& team, const M
   return {};
 }
 
-// The bytes of a service as it is deployed. If its spec is lost, its last reservation counts.
-uint64_t deployedUse(Operation& operation, const ServiceName& service, const Desired& desired,
-                     const TeamClaims& claims) {
-  if (desired.spec_digest.empty()) return 0;
+// All owners share the cluster's routes. Those of the team's other services count as they are
+// deployed, as an unfinished rollout has recorded them, and as the team has just sent them.
+Result<void> checkNumberOfRoutes(const Inventory& inventory, const Team& team,
+                                 const Manifest& manifest, const IngressRecord& record) {
+  std::set<std::string> deployed;  // of this service
+  std::set<std::string> all;
+  const auto add = [&](const ServiceName& service, const HttpRoute& route) {
+    if (checkTeamName(inventory, team, service))
+      (service == manifest.service ? deployed : all).insert(route.address());
+  };
+  for (const HttpRoute& route : record.routes) add(ServiceName(route.service), route);
+  for (const auto& [name, one] : inventory.stand_ins)
+    for (const HttpRoute& route : one->manifest.routes) add(name, route);
+  for (const auto& [name, other] : inventory.services)
+    if (name != manifest.service)
+      for (const HttpRoute& route : other.routes) add(name, route);
+  for (const HttpRoute& route : manifest.routes) all.insert(route.address());
+  const size_t most = std::max(kMostRoutesOfTeam, team.domains.size());
+  const auto is_new = [&](const HttpRoute& one) { return !deployed.contains(one.address()); };
+  if (all.size() <= most || std::ranges::none_of(manifest.routes, is_new)) return {};
+  return fail(Code::kRefused,
+              "{}: nothing was changed: with this `route`, the team would have {} routes, and it "
+              "may have {}; an operator can allow one for each name in `teams.{}.domains`",
+              manifest.service, all.size(), most, team.name);
+}
+
+Result<void> checkTeamRoutes(Operation& operation, const Team& team, const Manifest& manifest) {
+  if (manifest.routes.empty()) return {};
+  const Inventory& inventory = operation.inventory();
+  IngressRecord record;
+  if (inventory.ingress) {
+    CCTL_TRY(record, readIngressRecord(operation.registers));
+  }
+  CCTL_CHECK(checkDomainsAreFree(inventory, team, manifest, record));
+  return checkNumberOfRoutes(inventory, team, manifest, record);
+}
+
+TeamSizes reservedSizes(const TeamClaims& claims, const ServiceName& service) {
+  return claims.contains(service) ? claims.at(service).reserved : TeamSizes();
+}
+
+// Whether its instances may have different specs.
+bool hasMixedSpecs(const Desired& desired) {
+  return isOpen(desired) || !desired.targets.behind.empty();
+}
+
+// Of a service as it is deployed. If its spec is lost, its last reservation counts.
+TeamSizes deployedSizes(Operation& operation, const ServiceName& service, const Desired& desired,
+                        const TeamClaims& claims) {
+  if (desired.spec_digest.empty()) return {};
+  const auto with = [&](const Manifest& manifest) {
+    return withTeamSize({}, {desired.placement.size(), quotaOfInstance(manifest)});
+  };
   const Inventory& inventory = operation.inventory();
   if (const auto known = inventory.stand_ins.find(service);
       known != inventory.stand_ins.end() && known->second->digest == desired.spec_digest)
-    return quotaOfInstance(known->second->manifest) * desired.placement.size();
+    return with(known->second->manifest);
   if (const Result<Spec> spec =
           fetchSpec(operation, service, desired.spec_digest, hostsToAsk(inventory, desired)))
-    return quotaOfInstance(spec->manifest) * desired.placement.size();
-  return claims.contains(service) ? claims.at(service).reserved : 0;
+    return with(spec->manifest);
+  return reservedSizes(claims, service);
 }
 
-struct Growth {
-  bool of_any = false;
-  bool in_all = false;
+struct Reservation {
+  std::map<ServiceName, TeamSizes> sizes;  // that each service can have during the rollout
+  bool grows = false;
 };
 
 // The placement of an open rollout mixes two specs, so it proves no size.
-Result<Growth> findGrowth(Operation& operation, const TeamNeeds& needs, const TeamClaims& claims) {
-  Growth growth;
-  uint64_t before = 0;
-  uint64_t after = 0;
-  for (const auto& [service, bytes] : needs) {
+Result<Reservation> findReservation(Operation& operation, const TeamNeeds& needs,
+                                    const TeamClaims& claims) {
+  Reservation reservation;
+  for (const auto& [service, size] : needs) {
     CCTL_TRY(const Desired desired, readDesired(operation.registers, service));
-    const uint64_t now = isOpen(desired) ? 0 : deployedUse(operation, service, desired, claims);
-    growth.of_any |= bytes > now;
-    before += now;
-    after += bytes;
+    const TeamSizes deployed = deployedSizes(operation, service, desired, claims);
+    TeamSizes sizes = hasMixedSpecs(desired) ? reservedSizes(claims, service) : TeamSizes();
+    if (sizes.empty() || !isOpen(desired))
+      for (const TeamSize& one : deployed) sizes = withTeamSize(std::move(sizes), one);
+    reservation.sizes[service] = withTeamSize(std::move(sizes), size);
+    reservation.grows |= isOpen(desired) || withTeamSize(deployed, size) != deployed;
   }
-  growth.in_all = after > before;
-  return growth;
+  return reservation;
 }
 
 // The locks are read before the services, so a rollout that ends meanwhile counts in one of them.
@@ -110,26 +158,31 @@ Result<uint64_t> useOfOtherServices(Operation& operation, const Team& team, cons
     if (needs.contains(service) || !checkTeamName(inventory, team, service)) continue;
     const TeamClaim claim = claims.contains(service) ? claims.at(service) : TeamClaim();
     const bool is_under_way =
-        isOpen(desired) || std::ranges::any_of(locks, [&](const auto& one) {
+        hasMixedSpecs(desired) || std::ranges::any_of(locks, [&](const auto& one) {
           return one.service == service.str() && one.holder.id == claim.lock && !one.expired();
         });
-    sum += std::max(deployedUse(operation, service, desired, claims),
-                    is_under_way ? claim.reserved : 0);
+    sum += std::max(peakOfTeamSizes(deployedSizes(operation, service, desired, claims)),
+                    is_under_way ? peakOfTeamSizes(claim.reserved) : 0);
   }
   return sum;
 }
 
 Result<void> checkFitsQuota(Operation& operation, const Team& team, const TeamNeeds& needs,
-                            const TeamClaims& claims) {
+                            const Reservation& reservation, const TeamClaims& claims) {
+  if (!reservation.grows) return {};
   CCTL_TRY(const uint64_t others, useOfOtherServices(operation, team, needs, claims));
-  uint64_t own = 0;
-  for (const auto& [service, bytes] : needs) own += bytes;
-  if (own + others <= team.memory) return {};
+  uint64_t peak = others;
+  for (const auto& [service, sizes] : reservation.sizes) peak += peakOfTeamSizes(sizes);
+  if (peak <= team.memory) return {};
+  uint64_t at_end = others;
+  for (const auto& [service, size] : needs) at_end += size.instances * size.bytes;
+  const bool fits_at_end = at_end <= team.memory;
   return fail(Code::kRefused,
-              "nothing was changed: with this, the team's instances would have {} of "
-              "`limits.memory`, and its quota is {}; an operator can change `teams.{}.memory` in "
-              "cluster.yaml",
-              humanSize(own + others), humanSize(team.memory), team.name);
+              "nothing was changed: {}, the team's instances would have {} of `limits.memory`, and "
+              "its quota is {}; {}an operator can change `teams.{}.memory` in cluster.yaml",
+              fits_at_end ? "while old and new instances are mixed" : "with this",
+              humanSize(fits_at_end ? peak : at_end), humanSize(team.memory),
+              fits_at_end ? "first deploy only what shrinks, or " : "", team.name);
 }
 
 }  // namespace
@@ -177,7 +230,7 @@ Result<void> admitTeamSpec(Operation& operation, const Inventory& inventory,
                 "{}: nothing was changed: these settings were deployed by another owner; the team "
                 "can run commands with, and roll back to, only what it has deployed itself",
                 manifest.service);
-  return checkDomainsAreFree(operation, *team, manifest);
+  return checkTeamRoutes(operation, *team, manifest);
 }
 
 Result<void> checkTeamHost(const Operation& operation, const HostName& host) {
@@ -194,29 +247,32 @@ Result<void> checkTeamQuota(Operation& operation, const TeamNeeds& needs) {
   if (operation.team.empty()) return {};
   CCTL_TRY(const Team* team, teamOfOperation(operation));
   CCTL_TRY(const TeamClaims claims, readTeamClaims(operation.registers));
-  CCTL_TRY(const Growth growth, findGrowth(operation, needs, claims));
-  return growth.in_all ? checkFitsQuota(operation, *team, needs, claims) : Result<void>();
+  CCTL_TRY(const Reservation reservation, findReservation(operation, needs, claims));
+  return checkFitsQuota(operation, *team, needs, reservation, claims);
 }
 
 Result<void> reserveForTeam(Operation& operation, const TeamNeeds& needs, const std::string& lock) {
   if (operation.team.empty()) return {};
   CCTL_TRY(const Team* team, teamOfOperation(operation));
   std::set<ServiceName> names;
-  for (const auto& [service, bytes] : needs)
+  for (const auto& [service, size] : needs)
     names.insert({service, operation.inventory().applicationOf(service)});
   CCTL_TRY(const TeamClaims known, readTeamClaims(operation.registers));
-  CCTL_TRY(const Growth growth, findGrowth(operation, needs, known));
-  if (!growth.of_any &&
+  CCTL_TRY(const Reservation reservation, findReservation(operation, needs, known));
+  const auto is_recorded = [&](const auto& one) {
+    return reservedSizes(known, one.first) == one.second;
+  };
+  if (!reservation.grows && std::ranges::all_of(reservation.sizes, is_recorded) &&
       std::ranges::all_of(names, [&](const ServiceName& name) { return known.contains(name); }))
     return {};
   operation.reached("reserve");
   return updateTeamClaims(operation.registers, [&](TeamClaims& claims) -> Result<void> {
-    if (growth.in_all) CCTL_CHECK(checkFitsQuota(operation, *team, needs, claims));
+    CCTL_CHECK(checkFitsQuota(operation, *team, needs, reservation, claims));
     for (const ServiceName& name : names)
       if (claims.try_emplace(name, TeamClaim{.team = team->name}).first->second.team != team->name)
         return fail(Code::kRefused, "{}: nothing was changed: it has passed to another team", name);
-    for (const auto& [service, bytes] : needs) {
-      claims.at(service).reserved = bytes;
+    for (const auto& [service, sizes] : reservation.sizes) {
+      claims.at(service).reserved = sizes;
       claims.at(service).lock = lock;
     }
     const auto is_own = [&](const auto& one) { return one.second.team == team->name; };

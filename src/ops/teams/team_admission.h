@@ -2,12 +2,12 @@
 // team, and refuses with kRefused.
 #pragma once
 
-#include <cstdint>
 #include <map>
 #include <set>
 #include <string>
 
 #include "ops/core/operation.h"
+#include "ops/teams/team_record.h"
 
 namespace cctl::ops {
 
@@ -28,8 +28,9 @@ enum class TeamSpecUse {
 
 [[nodiscard]] Result<void> checkTeamHost(const Operation& operation, const HostName& host);
 
-// The bytes that each service takes once a rollout has ended.
-using TeamNeeds = std::map<ServiceName, uint64_t>;
+// What each service takes once a rollout has ended.
+using TeamNeeds = std::map<ServiceName, TeamSize>;
+// The quota must also hold wherever the rollout is interrupted.
 // A team that exceeds its quota may still deploy what does not grow.
 [[nodiscard]] Result<void> checkTeamQuota(Operation& operation, const TeamNeeds& needs);
 // The same by compare-and-set, under the lock with this ID. It also claims the names.

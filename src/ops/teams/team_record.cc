@@ -1,5 +1,6 @@
 #include "ops/teams/team_record.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "ops/state/record_codec.h"
@@ -7,8 +8,9 @@
 
 namespace cctl::ops {
 
+CCTL_DESCRIBE(TeamSize) { v("instances", m.instances), v("bytes", m.bytes); }
 CCTL_DESCRIBE(TeamClaim) {
-  v("team", m.team), v("handed_spec", m.handed_spec), v("reserved", m.reserved), v("lock", m.lock);
+  v("team", m.team), v("handed_spec", m.handed_spec), v("sizes", m.reserved), v("lock", m.lock);
 }
 
 namespace {
@@ -28,6 +30,29 @@ Result<TeamClaims> decodeClaims(const protocol::RegisterValue& stored) {
 }
 
 }  // namespace
+
+TeamSizes withTeamSize(TeamSizes sizes, TeamSize size) {
+  const auto covers = [](const TeamSize& large, const TeamSize& small) {
+    return large.instances >= small.instances && large.bytes >= small.bytes;
+  };
+  if (size.instances == 0 ||
+      std::ranges::any_of(sizes, [&](const TeamSize& one) { return covers(one, size); }))
+    return sizes;
+  std::erase_if(sizes, [&](const TeamSize& one) { return covers(size, one); });
+  sizes.push_back(size);
+  std::ranges::sort(sizes, {}, &TeamSize::bytes);
+  return sizes;
+}
+
+uint64_t peakOfTeamSizes(const TeamSizes& sizes) {
+  uint64_t peak = 0;
+  uint64_t counted_bytes = 0;  // of each instance of the next entry
+  for (const TeamSize& one : sizes) {
+    peak += one.instances * (one.bytes - counted_bytes);
+    counted_bytes = one.bytes;
+  }
+  return peak;
+}
 
 Result<TeamClaims> readTeamClaims(registry::Registers& registers) {
   return registers.read(kTeamsKey).and_then(decodeClaims);

@@ -10,19 +10,35 @@
 #include <map>
 #include <set>
 #include <string>
+#include <vector>
 
 #include "model/config/inventory.h"
 #include "registry/register.h"
 
 namespace cctl::ops {
 
+// What a service takes of its team's `memory` with one spec.
+struct TeamSize {
+  uint64_t instances = 0;
+  uint64_t bytes = 0;  // of each
+  bool operator==(const TeamSize&) const = default;
+};
+// The sizes between which a service may be, because a rollout changes one instance after another.
+// The instances fall, and the bytes rise, from each entry to the next.
+using TeamSizes = std::vector<TeamSize>;
+
+// Adds `size`, and drops each entry that another exceeds in both numbers.
+TeamSizes withTeamSize(TeamSizes sizes, TeamSize size);
+// The most bytes that a mix of these can take. Between 4 instances of 1G and 1 of 3G, that is 6G.
+uint64_t peakOfTeamSizes(const TeamSizes& sizes);
+
 // Of a service or an application. It outlasts `retire`, as the service's data does.
 struct TeamClaim {
   std::string team{};
   std::string handed_spec{};  // the digest of the spec that an operator has checked and handed over
-  // The bytes of the last rollout that grew, and the ID of its lock. They count while that lock is
-  // held, or a rollout is open.
-  uint64_t reserved = 0;
+  // Of the last rollout and the unfinished ones before it, and the ID of its lock. They count while
+  // that lock is held, or not all instances have the same spec.
+  TeamSizes reserved{};
   std::string lock{};
 };
 using TeamClaims = std::map<ServiceName, TeamClaim>;

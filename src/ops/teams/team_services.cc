@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "model/config/team_inventory.h"
+#include "model/config/team_rules.h"
 #include "ops/artifacts/specs.h"
 #include "ops/state/read_sets.h"
 #include "registry/register_snapshot.h"
@@ -81,6 +82,15 @@ Result<std::shared_ptr<const Inventory>> readTeamServices(Operation& operation) 
       operation.warnOnce(services[i].str(),
                          "its deployed manifest is unknown: " + fetched[i].error().message);
   return std::make_shared<const Inventory>(withStandIns(inventory, deployed));
+}
+
+uint64_t usedMemoryOfTeam(const Inventory& inventory, const Team& team,
+                          const std::function<size_t(const ServiceName&)>& count_instances) {
+  uint64_t used = 0;
+  for (const auto& [service, deployed] : inventory.stand_ins)
+    if (checkTeamName(inventory, team, service))
+      used += count_instances(service) * quotaOfInstance(deployed->manifest);
+  return used;
 }
 
 Result<void> checkHasManifest(const Operation& operation, const ServiceName& name) {

@@ -9,6 +9,8 @@
 // The rules for a manifest are pure, and in model/config/team_rules.h.
 #pragma once
 
+#include <cstdint>
+#include <functional>
 #include <map>
 #include <memory>
 
@@ -22,6 +24,11 @@ bool hasCurrentStandIns(const Inventory& inventory, const std::map<ServiceName, 
 // The operation's inventory with current stand-ins, or null if it has them already. It fetches only
 // the specs that have changed. One that no reachable host has causes a warning.
 [[nodiscard]] Result<std::shared_ptr<const Inventory>> readTeamServices(Operation& operation);
+
+// Pure. The bytes that the deployed specs of a team take of its `memory`, without what unfinished
+// rollouts have reserved. `count_instances` returns how many instances of a service are placed.
+uint64_t usedMemoryOfTeam(const Inventory& inventory, const Team& team,
+                          const std::function<size_t(const ServiceName&)>& count_instances);
 
 // kRefused if the manifest of this service or application is only a stand-in.
 [[nodiscard]] Result<void> checkHasManifest(const Operation& operation, const ServiceName& name);

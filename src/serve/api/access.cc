@@ -40,11 +40,20 @@ std::string limitsText(const ops::TokenLimits& limits) {
                      limits.team);
 }
 
+// Without an operand, these commands show only what mayReadService() allows. A pipeline's deploy
+// token has always had to name a service.
+bool showsOnlyOwnServices(const Principal& principal, const Demand& demand) {
+  constexpr std::string_view kCommands[] = {"alerts", "status", "top"};
+  return demand.access == Access::kRead && demand.row != nullptr &&
+         std::ranges::contains(kCommands, demand.row->name) &&
+         (principal.role != ops::TokenRole::kDeploy || principal.deploysForTeam());
+}
+
 Refusal refusalOfServices(const Principal& principal, const Demand& demand,
                           const Inventory& inventory) {
   const std::string limit =
       fmt::format("the token {} is limited to {}", principal.name, limitsText(principal.limits));
-  if (demand.services.empty())
+  if (demand.services.empty() && !showsOnlyOwnServices(principal, demand))
     return limit + ", but this request is not; name a service, or use a token for all services";
   const CommandRow* row = demand.row;
   if (demand.access == Access::kOperate &&
@@ -139,6 +148,11 @@ bool mayUseOption(const Principal& principal, const CommandRow& row, std::string
   if (key == "overcommit" && principal.isLimitedToServices()) return false;
   return principal.role != ops::TokenRole::kOnCall || key == "lock_wait" ||
          std::ranges::contains(splitAt(row.on_call.value_or(""), " "), key);
+}
+
+bool mayReadService(const Principal& principal, const std::string& service,
+                    const Inventory& inventory) {
+  return !refusalOfDemand(principal, {.access = Access::kRead, .services = {service}}, inventory);
 }
 
 Refusal refusalOfDemand(const Principal& principal, const Demand& demand,

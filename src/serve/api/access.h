@@ -41,6 +41,10 @@ Demand demandOfAction(const std::string& service, const std::string& action,
 // Whether a token that may run the command may also give it this option.
 bool mayUseOption(const Principal& principal, const CommandRow& row, std::string_view key);
 
+// Pure. Whether the token may read about this service. False for "" if it is limited to services.
+bool mayReadService(const Principal& principal, const std::string& service,
+                    const Inventory& inventory);
+
 // Pure. Why the request is refused, or nullopt.
 std::optional<std::string> refusalOfDemand(const Principal& principal, const Demand& demand,
                                            const Inventory& inventory);

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/version.h"
+#include "ops/teams/team_services.h"
 #include "serve/api/link_totals.h"
 #include "serve/core/problems.h"
 
@@ -126,6 +127,20 @@ void addCapacityMetrics(const Capacity& capacity, Exposition& out) {
                 1);
 }
 
+void addTeamMetrics(const ClusterSnapshot& cluster, Exposition& out) {
+  const auto count_instances = [&](const ServiceName& service) {
+    const auto found = cluster.services.find(service);
+    return found != cluster.services.end() ? found->second->desired.placement.size() : 0;
+  };
+  for (const auto& [name, team] : cluster.inventory->teams) {
+    const std::string labels = metricLabel("team", name);
+    out.add("team_memory_quota_bytes", "The memory that the team's instances may have.", labels,
+            team.memory);
+    out.add("team_memory_used_bytes", "What the team's deployed instances take of its quota.",
+            labels, ops::usedMemoryOfTeam(*cluster.inventory, team, count_instances));
+  }
+}
+
 void addServiceMetrics(const ServiceName& name, const ServiceSummary& service, Exposition& out) {
   const std::string labels = metricLabel("service", name.str());
   out.add("service_info", "The deployed version.",
@@ -245,7 +260,10 @@ std::string metricsText(const ClusterSummary& summary, const Capacity& capacity,
   addMasterMetrics(summary, out);
   addCertificateMetrics(*summary.snapshot->ingress, out);
   for (const auto& [name, host] : summary.snapshot->hosts) addHostMetrics(*host, out);
-  if (summary.snapshot->master.loaded) addCapacityMetrics(capacity, out);
+  if (summary.snapshot->master.loaded) {
+    addCapacityMetrics(capacity, out);
+    addTeamMetrics(*summary.snapshot, out);
+  }
   for (const auto& [name, service] : summary.services)
     if (service.view != nullptr) addServiceMetrics(name, service, out);
   for (const auto& [host, metrics] : hosts) {

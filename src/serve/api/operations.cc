@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <exception>
 #include <nlohmann/json.hpp>
 
 #include "base/text.h"
@@ -78,6 +79,16 @@ Result<Json> recordedJson(registry::Registers& registers, const std::string& id,
   std::erase_if(json.at("progress").get_ref<Json::array_t&>(),
                 [&](const Json& entry) { return entry.at("number").get<uint64_t>() <= after; });
   return json;
+}
+
+// A defect in one operation must not end the master, as an exception that leaves a thread would.
+Result<void> catchingDefects(const std::function<void()>& work) {
+  try {
+    work();
+    return {};
+  } catch (const std::exception& error) {
+    return fail(Code::kError, "internal error: {}; please report it", error.what());
+  }
 }
 
 }  // namespace
@@ -269,11 +280,25 @@ void ApiOperation::run(ClusterAccess& cluster, CommandRunner& runner) {
     cluster.log(fmt::format("api: operation {} by token {}: {}", id_, request_.token,
                             ops::withoutTypedArguments(request_.command.text())));
   feed_.publish("operation", fullJson());
-  const Ending ending = [&] {
-    const Repeater renewal(OperationRecord::kRenewEvery, [&] { record(cluster, std::nullopt); });
-    return runCommand(cluster, runner);
-  }();
-  record(cluster, ending);  // first, so that a client that has seen the end can ask any master
+  const auto try_to_record = [&](const std::optional<Ending>& ending) {
+    if (const auto recorded = catchingDefects([&] { record(cluster, ending); }); !recorded)
+      cluster.log(fmt::format("api: operation {}: {}", id_, recorded.error().message));
+  };
+  Ending ending;
+  const Result<void> ran = catchingDefects([&] {
+    const Repeater renewal(OperationRecord::kRenewEvery, [&] { try_to_record(std::nullopt); });
+    ending = runCommand(cluster, runner);
+  });
+  if (!ran) {
+    const Json result = runner.errorJson(ran.error());
+    ending.at = SystemClock().wall();
+    ending.exit = result.at("exit").get<int>();
+    ending.error = ran.error().message;
+    ending.result = {dumpJson(result)};
+    ending.unprinted = ran.error().code;
+    ending.verdict = runner.verdictOf(ending.exit, Json());
+  }
+  try_to_record(ending);  // first, so that a client that has seen the end can ask any master
   if (changes) {
     cluster.refresh();
     cluster.log(fmt::format("api: operation {} ended with exit code {}", id_, ending.exit));

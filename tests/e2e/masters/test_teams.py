@@ -15,7 +15,6 @@ from serve_harness import Master
 PAGE = read_sections("docs/teams.md")
 PLATFORM = PAGE["Add a team"][0][1].replace("vars: {region: north}", "vars: {region: north, admin: for-operators}")
 MORE = """  shop: {services: ["shop*"], hosts: app, memory: 1G, domains: [shop.example.com]}
-registry: {hosts: [host1]}
 secrets: {restic: {file: restic.key}}
 backups: {repository: /srv/backups, env: {RESTIC_PASSWORD: "{{secret.restic}}"}}
 """
@@ -50,12 +49,13 @@ class Team(Runner):
 
 class TeamsCase(SharedCluster):
     HOSTS = 3
+    SETTINGS = "registry: {hosts: [host1]}\n"
 
     @classmethod
     def setUpClass(cls):
         super().setUpClass()
         cls.c.write("restic.key", "the-backups-password")
-        cls.c.append("cluster.yaml", PLATFORM + MORE)
+        cls.c.append("cluster.yaml", PLATFORM + MORE + cls.SETTINGS)
         cls.describe("search-db", place={"hosts": ["host1"]}, ports={"main": {"socket": True}})
         cls.c.run("deploy", "search-db")
         cls.tokens = 0
@@ -133,7 +133,7 @@ class RefusalsTest(ForegroundCase):
 
     def test_a_team_hears_of_the_mistakes_in_its_manifests(self):
         team = self.team()
-        team.run("status", check=77)
+        team.run("history", check=77)
         team.describe("search-root", user="root", limits={})
         self.assertRegex(team.run("validate").stderr, "(?s)limits.memory is missing.*user: a master refuses")
         team.refused("deploy", "search-root", because="`user`")
@@ -167,6 +167,7 @@ class RefusalsTest(ForegroundCase):
                 team.refused(*words, because="has no access to")
         self.assertNotIn("typed-1", self.master.log())
         self.assertIn("the team search deploys it", self.c.run("deploy", "search-own", check=77).stderr)
+        self.assertNotIn("has not deployed", self.c.run("render", "search-own", check=65).stderr)
 
         pager = self.team(role="oncall")
         pager.run("restart", "search-own")
@@ -188,14 +189,70 @@ class RefusalsTest(ForegroundCase):
         shop.run("retire", winner, "--yes")
         self.deploy(shop, loser, limits={"memory": "600M"})
 
+    def test_an_unfinished_rollout_counts_with_its_old_and_new_instances(self):
+        shop = self.team("shop")
+        self.deploy(shop, "shop-mixed", place={"count": 2}, limits={"memory": "500M"})
+        shop.describe("shop-mixed", place={"count": 1}, limits={"memory": "1000M"})
+        shop.refused("deploy", "shop-mixed", because="old and new instances")
+
+        shop.describe("shop-next", limits={"memory": "600M"})
+        for memory in "200M", "128M":
+            shop.describe("shop-mixed", place={"count": 2}, limits={"memory": memory})
+            shop.run("deploy", "shop-mixed", "--canary-only")
+            shop.refused("deploy", "shop-next", because="teams.shop.memory")
+        shop.run("deploy", "shop-mixed")
+        shop.run("--dry-run", "deploy", "shop-next")
+
+    def test_a_team_has_only_its_share_of_the_routes(self):
+        def keys(paths):
+            return {"ports": {"http": {"socket": True}},
+                    "route": [{"host": "shop.example.com", "path": f"/{path}"} for path in paths]}
+
+        shop = self.team("shop")
+        self.deploy(shop, "shop-many", **keys(range(25)))
+        shop.describe("shop-many")  # Its deployed routes still count.
+        shop.describe("shop-more", **keys(["more"]))
+        shop.refused("deploy", "shop-more", because="26 routes")
+
     def test_revoking_a_token_ends_its_run(self):
         team = self.team()
         self.deploy(team, "search-busy")
         with team.start("run", "search-busy", "--", "/bin/sleep", "7777"):
             wait_for(lambda: self.c.processes(2, "sleep 7777") + self.c.processes(3, "sleep 7777"), what="the run")
-            self.assertIn(f"token:search-{self.tokens}", [one["login"] for one in self.audit("run")])
             self.c.run("token", "revoke", f"search-{self.tokens}", "--cancel")
             wait_for(lambda: not self.c.processes(2, "sleep 7777") + self.c.processes(3, "sleep 7777"), what="its end")
+        self.assertIn(f"token:search-{self.tokens}", [one["login"] for one in self.audit("run")])
+
+
+class OwnViewTest(ForegroundCase):
+    SETTINGS = TeamsCase.SETTINGS + "alerts: [{on: [problem], exec: [/bin/true]}]\n"
+
+    def test_status_top_and_alerts_show_a_team_only_its_own(self):
+        team, shop, pager = self.team(), self.team("shop"), self.team(role="oncall")
+        self.assertIn("team search: 0", team.run("status", "--strict").stdout)
+        self.deploy(team, "search-seen", place={"count": 2}, restart={"policy": "never"})
+        self.deploy(shop, "shop-hidden", restart={"policy": "never"})
+        for service in "search-seen", "shop-hidden":
+            for one in self.c.instances(service).values():
+                self.c.bed.exec(int(one["host"][4:]), "kill", "-9", str(one["pid"]))
+        wait_for(lambda: {one["service"] for one in self.c.json("alerts")["alerts"]} >= {"search-seen", "shop-hidden"},
+                 what="both alerts")
+        for matcher in ["--service", "search-seen"], ["--service", "shop-hidden"], ["--reason", "search-db"]:
+            self.c.run("alerts", "silence", "1h", *matcher)
+        for words in ["-v", "status"], ["top", "-n", "1"], ["alerts"]:
+            for output in "text", "json":
+                shown = pager.run("-o", output, *words).stdout
+                self.assertIn("search-seen", shown)
+                self.assertNotRegex(shown, "shop|search-db")
+        own = json.loads(shown)
+        self.assertEqual((bool(own["alerts"]), len(own["silences"])), (True, 1))
+
+        quota = {"memory_used": 256 << 20, "memory_quota": 4 << 30}
+        self.assertEqual(json.loads(team.run("-o", "json", "status").stdout)["teams"], {"search": quota})
+        self.assertEqual(self.c.json("status")["teams"],
+                         {"search": quota, "shop": {"memory_used": 128 << 20, "memory_quota": 1 << 30}})
+        wait_for(lambda: f'team_memory_used_bytes{{team="search"}} {256 << 20}\n'
+                 in self.master.request("GET", "/metrics").body.decode(), what="the metric")
 
 
 class HandoverTest(ForegroundCase):
@@ -246,6 +303,9 @@ class HandoverTest(ForegroundCase):
 
 
 class SurvivalTest(TeamsCase):
+    HOSTS = 5  # three members of the registry, which are not the team's two hosts
+    SETTINGS = "registry: {hosts: [host1, host4, host5]}\n"
+
     def config_of(self, team, service):
         return team.run("run", service, "--", "/bin/cat", "{{conf_dir}}/app.conf").stdout
 
@@ -257,7 +317,7 @@ class SurvivalTest(TeamsCase):
 
     def test_a_teams_service_outlasts_the_platforms_commands_and_its_masters(self):
         c = self.c
-        c.append("cluster.yaml", "serve: {down_after: 3s}\n")
+        c.append("cluster.yaml", "serve: {hosts: [host4], down_after: 3s}\n")
         first = self.start_master()
         teams = {"search-web": self.team(), "shop": self.team("shop")}
         for service, team in teams.items():
@@ -273,15 +333,25 @@ class SurvivalTest(TeamsCase):
 
         self.describe("front", place={"hosts": ["host1"]}, connect={"search": "search-web"})
         c.run("deploy", "front")
-        for words in ["apply", "--yes"], ["sync"], ["serve", "--install"], ["serve", "--uninstall"]:
+        for words in ["apply", "--yes"], ["sync"], ["serve", "--install"]:
             c.run("--lock-wait", "1m", *words, timeout=600)
         self.assertEqual([self.pids(service) for service in teams], before)
+        lost = c.instances("search-web")["search-web/0"]["host"]
+
+        # The only master is lost, and the quorum with it.
+        for host in 4, 5:
+            c.bed.kill(host)
+        c.run("registry", "recover", "--yes")
+        path = Path(c.inventory, "cluster.yaml")
+        path.write_text(path.read_text().replace(self.SETTINGS, TeamsCase.SETTINGS))
+        c.bed.boot(5)  # With three hosts down, the brake would hold the failover back.
+        c.await_host(5)
+        c.run("--lock-wait", "1m", "sync", check=4)
 
         # A master that has never seen the team's files
         self.start_master()
         team = teams["search-web"]
         team.variables["CLUSTERCTL_SERVER"] = self.url
-        lost = c.instances("search-web")["search-web/0"]["host"]
         c.bed.kill(int(lost[4:]))
         wait_for(lambda: [one["host"] != lost for one in c.endpoints("search-web")] == [True], seconds=120,
                  what="the failover")

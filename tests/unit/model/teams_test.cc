@@ -97,7 +97,8 @@ void checkRefused(const Result<Inventory>& result, const std::string& key) {
   INFO(result.error().message);
   CHECK(result.error().code == Code::kRefused);
   CHECK(result.error().message.contains(key));
-  CHECK(result.error().message.contains("operator"));
+  const bool is_own_mistake = key == "limits.memory" || key.starts_with("secret.");
+  CHECK(result.error().message.contains("operator") != is_own_mistake);
 }
 
 Inventory deployed(const Inventory& sent, const Inventory& to = platform()) {
@@ -289,6 +290,16 @@ TEST_CASE("a team cannot choose a name for the account of another owner") {
             "{service: x, image: true, place: {group: core}, user: '" + id + "'}");
   CHECK(sent.services.contains(ServiceName("search-api")));
   checkRefused(send({edited("{image: true, ports: null}")}, fixture::mustLoad(files)), "account");
+}
+
+TEST_CASE("a handover says how to correct a plain link to another owner") {
+  MemoryFiles files = platformFiles();
+  files.put("inv/services/x.yaml",
+            "{service: x, run: [x], place: {group: app}, connect: {db: search-db}}");
+  const Inventory before = fixture::mustLoad(files);
+  const auto checked =
+      checkTeamManifest(before, before.teams.at("search"), before.services.at(ServiceName("x")));
+  CHECK(checked.error().message.contains("by default; give it `ordered: false`"));
 }
 
 TEST_CASE("a spec records its team, and a stand-in stays out of the platform's files") {

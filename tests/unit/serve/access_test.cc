@@ -88,9 +88,20 @@ TEST_CASE("access: only a team's deploy token plans, applies, runs and retires")
   }
   CHECK(allows(of_team(kDeploy), "scale search-api 2"));
   for (const char* line :
-       {"logs web", "run search-db ls", "status", "apply", "migrate search-api/0",
+       {"logs web", "run search-db ls", "history", "events", "apply", "migrate search-api/0",
         "scale search-api 2 --overcommit", "history --cluster"})
     CHECK_MESSAGE(!allows(of_team(kDeploy), line), line);
+}
+
+TEST_CASE("access: only commands that hide other services need no operand") {
+  for (const char* line : {"status", "top", "alerts"}) {
+    CAPTURE(line);
+    CHECK(allows({"t", kDeploy, {.team = "search"}}, line));
+    CHECK(allows({"pager", kOnCall, {.services = {"web"}}}, line));
+    CHECK_FALSE(allows({"ci", kDeploy, {.services = {"web"}}}, line));
+  }
+  CHECK_FALSE(allows({"t", kDeploy, {.team = "search"}}, "status web"));
+  CHECK_FALSE(mayReadService({"all", kRead, {.services = {"*"}}}, "", Inventory()));
 }
 
 TEST_CASE("access: no pattern matches clusterctl's own services") {

@@ -212,6 +212,15 @@ TEST_CASE_FIXTURE(RunningApi, "bad requests start no command") {
   CHECK(sendAs(operate, "POST", web + "/restart", "", {{"Origin", api->url()}}).status == 202);
 }
 
+TEST_CASE_FIXTURE(RunningApi, "an exception ends its operation, and not the master") {
+  runner.throws = true;
+  const Json failed = post("/api/v1/services/web/restart?wait=1m");
+  CHECK(failed.at("state") == "failed");
+  CHECK(failed.at("error").get<std::string>().contains("a defect"));
+  runner.throws = false;
+  CHECK(post("/api/v1/services/web/restart?wait=1m").at("state") == "succeeded");
+}
+
 TEST_CASE_FIXTURE(RunningApi, "an idempotency key starts one operation") {
   const std::string path = "/api/v1/services/web/deploy?wait=1m&idempotency_key=k";
   const Json first = post(path, R"({"version": "2.0.0", "no_rollback": true, "force": false})");

@@ -110,6 +110,7 @@ class FakeRunner final : public serve::CommandRunner {
   Result<int> run(const serve::CommandCall& call, const std::string& token, ops::EventSink& events,
                   const CancelToken& cancel, const OnObject& on_object) override {
     ++runs;
+    if (throws) throw std::logic_error("a defect");
     events.phase("working");
     if ((call.words[0] == "stop" || call.words[0] == "rollback") &&
         !serve::pauseFor(Millis(600'000), cancel))
@@ -127,6 +128,7 @@ class FakeRunner final : public serve::CommandRunner {
   }
 
   std::atomic<int> runs{0};
+  std::atomic<bool> throws{false};
 };
 
 }  // namespace cctl::test
