@@ -132,6 +132,8 @@ void ChainDirector::checkHop(size_t index) {
     return demote(*member.source, Demerit::kAtFault);
   if (now_ - member.window.time < kHopWindow) return;
   const Mark from = std::exchange(member.window, {now_, offset});
+  // A hop also breaks when its sender fills up or dies, so only failures in a row count.
+  if (offset > from.offset) member.failures = 0;
   if (member.slow_hops < 2 && lag > lead_rate_ &&
       bytesPerSecond(offset - std::min(from.offset, offset), now_ - from.time) < lead_rate_ / 2)
     repairHop(index, /*is_slow=*/true);

@@ -10,7 +10,7 @@
 // | A hop breaks, stalls or is slow                 | The receiver moves to the end.       |
 // | The same sender's next hop is bad too           | The sender moves to the end.         |
 // | A hop between zones is bad                      | The receiver falls back.             |
-// | A host's connections fail twice                 | It falls back.                       |
+// | A host's connections fail twice in a row        | It falls back.                       |
 // | It has not connected when the first upload ends | It falls back.                       |
 // | The first host receives slowly                  | It moves to the end.                 |
 //

@@ -77,10 +77,21 @@ class ChainRun {
     phase_ = end_.has_first_failed ? Phase::kAbandoned : Phase::kNoChain;
   }
 
-  // The first push calls this again if it tries another form.
-  Result<void> onChoice(const ChosenPack* chosen) {
+  // A host may need another form than the chain's pack, for example after its disk has filled up.
+  // That upload would feed no other host, so the host leaves, and gets it after the chain.
+  Result<void> leaveUnlessChainPack(State& state, const ChosenPack* chosen) {
+    if (phase_ != Phase::kChain || is_directed_ || state.facts.offset == serve_.size ||
+        (chosen != nullptr && chosen->pack.id == serve_.id))
+      return {};
+    state.facts.is_gone = true;
+    state.push->cancel();
+    return fail(Code::kCancelled, "interrupted");
+  }
+
+  // A push calls this again if it tries another form.
+  Result<void> onChoice(State& state, const ChosenPack* chosen) {
     Lock lock(mutex_);
-    if (phase_ != Phase::kChoosing) return {};
+    if (phase_ != Phase::kChoosing) return leaveUnlessChainPack(state, chosen);
     if (chosen != nullptr) effort_ = chosen->effort;
     const bool is_worth =
         chosen != nullptr && isWorthAChain(chosen->pack.size, members_.size() - first_);
@@ -88,7 +99,6 @@ class ChainRun {
     if (!setting_.only_pack.empty() && (!is_worth || chosen->pack.id != setting_.only_pack))
       phase_ = Phase::kAbandoned;
     if (phase_ == Phase::kNoChain) return {};
-    State& state = states_[first_];
     if (phase_ == Phase::kChain) {
       const PortRange& pool = operation_.inventory().ports;
       serve_ = {.id = chosen->pack.id,
@@ -126,10 +136,9 @@ class ChainRun {
     Relay relay = Relay::kNo;
     const bool keeps = setting_.has_leader || setting_.staging.has_sequel;
     if (keeps && (index == first_ || index + 1 == members_.size())) relay = Relay::kPossible;
-    if (phase_ == Phase::kChoosing) {
-      chained.on_choice = [this](const ChosenPack* chosen) { return onChoice(chosen); };
-      if (setting_.has_leader) relay = Relay::kLikely;
-    }
+    if (phase_ != Phase::kNoChain)
+      chained.on_choice = [&](const ChosenPack* chosen) { return onChoice(state, chosen); };
+    if (phase_ == Phase::kChoosing && setting_.has_leader) relay = Relay::kLikely;
     lock.unlock();
     const Result<PushOutcome> pushed =
         setting_.staging.install(*members_[index].host, relay, chained);
@@ -215,16 +224,19 @@ class ChainRun {
   // host tells which.
   void testSecondLink() {
     constexpr Millis kTestAfter{2'000};
-    constexpr uint64_t kTestBytes = 256U << 10U;
-    if (first_ != 0 || serve_.rate != 0 || serve_.size < 16 * kTestBytes ||
+    constexpr uint64_t kSmallestTestedPack = 4U << 20U;
+    constexpr uint64_t kTestUnit = 64U << 10U;
+    // About a hundredth of the pack, because the test takes the link from the upload.
+    const uint64_t bytes = kTestUnit * std::clamp<uint64_t>(serve_.size / 100 / kTestUnit, 1, 4);
+    if (first_ != 0 || serve_.rate != 0 || serve_.size < kSmallestTestedPack ||
         !operation_.runtime().sleep(kTestAfter, &listeners_))
       return;
     if (const Lock lock(mutex_); states_[0].facts.offset > serve_.size / 8) return;
     const Timer timer(operation_.runtime());
-    if (!measureLink(*members_[1].host, kTestBytes, &listeners_)) return;
+    if (!measureLink(*members_[1].host, bytes, &listeners_)) return;
     const auto took = static_cast<uint64_t>(timer.elapsed().count()) + 1;
     const Lock lock(mutex_);
-    states_[1].facts.direct_rate = kTestBytes * 1'000 / took;
+    states_[1].facts.direct_rate = bytes * 1'000 / took;
   }
 
   void direct() {

@@ -18,8 +18,8 @@ struct ChosenPack {
 
 struct ChainedPush {
   const Operation& operation;  // the push's own, so that the chain can cancel it
-  // The first push chooses the form for all hosts, and passes it to `on_choice` before it sends.
-  // Null means raw files. The call blocks until it is the host's turn.
+  // Each push passes its form to `on_choice` before it sends. Null means raw files. The first push
+  // chooses for all hosts, and its call blocks until it is the host's turn.
   size_t hosts = 0;
   bool crosses_zones = false;
   std::function<Result<void>(const ChosenPack*)> on_choice{};

@@ -107,11 +107,20 @@ const ReleaseInfo* PackCache::chooseBase(const std::vector<protocol::OtherVersio
   return nullptr;
 }
 
+std::string PackCache::smallPath(const std::vector<uint32_t>& needed,
+                                 const ReleaseInfo* base) const {
+  return paths::join(store_.packsDirectory(release_.service, release_.version),
+                     packName(release_, base, needed));
+}
+
+bool PackCache::hasSmall(const std::vector<uint32_t>& needed, const ReleaseInfo* base) const {
+  return exists(smallPath(needed, base));
+}
+
 Result<Pack> PackCache::get(const std::vector<uint32_t>& needed, const ReleaseInfo* base,
                             PackEffort effort, const CancelToken* cancel) {
   Pack pack;
-  pack.path = paths::join(store_.packsDirectory(release_.service, release_.version),
-                          packName(release_, base, needed));
+  pack.path = smallPath(needed, base);
   static std::mutex computing;  // also guards `digests_`
   const std::lock_guard lock(computing);
   if (effort == PackEffort::kFast && !exists(pack.path)) pack.path += "-fast";

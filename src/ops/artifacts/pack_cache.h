@@ -53,8 +53,11 @@ class PackCache {
   // A small pack that exists already also serves for PackEffort::kFast.
   [[nodiscard]] Result<Pack> get(const std::vector<uint32_t>& needed, const ReleaseInfo* base,
                                  PackEffort effort, const CancelToken* cancel);
+  // Whether that small pack exists, so that no test of the link could change the choice.
+  bool hasSmall(const std::vector<uint32_t>& needed, const ReleaseInfo* base) const;
 
  private:
+  std::string smallPath(const std::vector<uint32_t>& needed, const ReleaseInfo* base) const;
   const std::optional<BaseVersion>& loadBase(const std::string& version);
   [[nodiscard]] Result<void> compute(const std::string& path, const std::vector<uint32_t>& needed,
                                      const ReleaseInfo* base, PackEffort effort,

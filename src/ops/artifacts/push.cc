@@ -19,6 +19,7 @@ namespace {
 
 // A longer list is streamed, because a request is held in memory once for each host.
 constexpr size_t kMostFilesInRequest = 1'000;
+constexpr size_t kMostFilesInChainedRequest = 32;
 constexpr uint64_t kLargeImageTable = 256U << 10U;
 constexpr size_t kMostProgramsBytes = 128U << 10U;  // they share a message with the file list
 
@@ -104,8 +105,10 @@ class Pusher::Attempt {
         chained_(options.chained) {}
 
   Result<void> run() {
+    // A chain does not pass the list on. A streamed one is shorter, and can be a difference.
+    const size_t most = chained_ != nullptr ? kMostFilesInChainedRequest : kMostFilesInRequest;
     const bool listed = protocol::needsFileList(info_.files, &FileEntry::link_target) ||
-                        (offer_ != nullptr && info_.files.size() > kMostFilesInRequest);
+                        (offer_ != nullptr && info_.files.size() > most);
     bool list_is_due = listed;
     const BaseVersion* base = listed ? baseOfList() : nullptr;
     const auto on_item = [&](const protocol::Frame& frame,
@@ -171,11 +174,18 @@ class Pusher::Attempt {
 
   bool choosesForChain() const { return chained_ != nullptr && chained_->on_choice; }
 
+  // Null if the pack has no patches.
+  const ReleaseInfo* baseOfPack(const std::vector<uint32_t>& needed) const {
+    return best_ == Encoding::kPatch ? pusher_.packs_->chooseBase(offer_->others, needed) : nullptr;
+  }
+
   // nullopt: raw files.
   Result<std::optional<PackEffort>> chooseEffort(const std::vector<uint32_t>& needed,
                                                  uint64_t total) const {
     if (best_ == Encoding::kRaw) return std::nullopt;
     if (chained_ != nullptr && chained_->effort) return chained_->effort;
+    if (choosesForChain() && pusher_.packs_->hasSmall(needed, baseOfPack(needed)))
+      return PackEffort::kSmall;
     const bool needs_pack = relay_ == Relay::kLikely || isMostlyImageTable(needed, total);
     if (choosesForChain())
       return chooseEffortForChain(
@@ -205,8 +215,7 @@ class Pusher::Attempt {
   }
 
   Result<void> sendPack(const std::vector<uint32_t>& needed, uint64_t total, PackEffort effort) {
-    const ReleaseInfo* base =
-        best_ == Encoding::kPatch ? pusher_.packs_->chooseBase(offer_->others, needed) : nullptr;
+    const ReleaseInfo* base = baseOfPack(needed);
     outcome_.encoding = base ? Encoding::kPatch : Encoding::kCompressed;
     CCTL_TRY(const Pack pack, pusher_.packs_->get(needed, base, effort, operation_.cancel));
     pack_path_ = pack.path;

@@ -110,6 +110,32 @@ class Chains(SharedCluster):
         timings = self.c.json(*PACED, "deploy", "walled", "1", "--timings")["timings"]
         self.assertLessEqual({"chain", "direct to host4"}, {row["step"] for row in timings})
 
+    def test_a_first_host_that_fills_up_gets_another_form_only_after_the_chain(self):
+        self.add("filled")
+        self.c.run("bootstrap")
+        packs = "/opt/clusterctl/shim/state/transfers"
+        self.c.bed.exec(1, "sh", "-ec", f"mkdir -p {packs}; mount -t tmpfs -o size={SIZE // 4} full {packs}")
+        self.addCleanup(self.c.bed.exec, 1, "umount", "--lazy", packs)
+        steps = self.c.run("-v", *PACED, "release", "push", "filled", "1").stderr
+        self.assertEqual(re.findall(r"(host\d)\W+filled 1 installed", steps)[3:], ["host1"], steps)
+
+    def test_a_host_gets_only_the_changed_part_of_the_file_list(self):
+        files = {f"{'long' * 50}{index}": str(index) for index in range(500)}
+        self.add("listed", "0")
+        self.c.release("listed", "1", files)
+        self.c.run("release", "push", "listed", "1")
+        self.c.release("listed", "2", files | {"data": self.data})
+
+        def received_by_ssh():
+            sockets = self.c.bed.exec(4, "nft", "list", "table", "inet", "count").stdout
+            return int(re.findall(r"bytes (\d+)", sockets)[0])
+
+        self.c.bed.exec(4, "nft", "-f", "-", input="table inet count { chain in { "
+                        "type filter hook input priority 0; tcp dport 22 counter; }; }\n")
+        self.addCleanup(self.c.bed.exec, 4, "nft", "delete", "table", "inet", "count")
+        last = self.push("listed", "2")[3]
+        self.assertLess(received_by_ssh() - last["sent"] * 1.1, sum(map(len, files)))
+
     def test_direct_transfers_use_no_chain(self):
         settings = Path(self.c.inventory, "cluster.yaml")
         self.addCleanup(settings.write_text, settings.read_text())

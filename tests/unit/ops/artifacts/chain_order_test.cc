@@ -17,7 +17,8 @@ class ChainModel {
   enum class Fault { kNone, kFull, kDead, kPauses, kClosed, kLockedIn, kSlowIn, kSlowOut };
   struct Node {
     Fault fault = Fault::kNone;
-    Millis since{0};  // of kDead and kPauses
+    Millis since{0};               // of kDead and kPauses
+    std::vector<Millis> resets{};  // each breaks the hop that it has then
     uint64_t offset = 0;
     uint64_t sent = 0;
     ChainMove order{.kind = ChainMove::Kind::kInstall};
@@ -93,6 +94,11 @@ class ChainModel {
       facts.is_connected = source.fault != Fault::kClosed && node.fault != Fault::kLockedIn &&
                            !(crosses && are_zones_cut);
       facts.is_broken = !facts.is_connected && now - node.ordered_at >= Millis(1'000);
+      if (std::ranges::any_of(node.resets,
+                              [&](Millis time) { return node.ordered_at < time && time <= now; })) {
+        facts.is_connected = false;
+        facts.is_broken = true;
+      }
       bytes = std::min(bytes, source.offset - std::min(source.offset, node.offset));
       if (source.fault == Fault::kSlowOut) bytes = std::min(bytes, kPerTick / 10);
       if (!facts.is_connected || isSilent(source)) bytes = 0;
@@ -145,6 +151,16 @@ TEST_CASE("chain: one bad host, in any place, does not hold up the others") {
       CHECK(model.timeOfHealthy() < ChainModel::kOneUpload * 1.5);
       CHECK(model.busiest() < ChainModel::kSize * 3 / 2);
     }
+}
+
+TEST_CASE("chain: a host stays if its hop works between two failures") {
+  for (size_t unlucky = 1; unlucky < 8; ++unlucky) {
+    INFO("host ", unlucky);
+    ChainModel model(hostsInZones(8, 1));
+    model.nodes[unlucky].resets = {Millis(5'000), Millis(15'000)};
+    model.run();
+    CHECK(model.timeOfHealthy() < ChainModel::kOneUpload * 1.2);
+  }
 }
 
 TEST_CASE("chain: if no host reaches another, all get uploads, or else the leader's copy") {
