@@ -1,11 +1,13 @@
 // Closes unmarked releases to other users while nothing runs them, because they may have keys that
 // an older clusterctl has installed as public. The next use opens one again (private_files.h).
+// Their linked trees (prepare/linked_release.h) have the same files, so those are removed.
 #pragma once
 
 #include <memory>
 #include <vector>
 
 #include "shim/host.h"
+#include "shim/os/background.h"
 
 namespace cctl::shim {
 
@@ -20,8 +22,10 @@ class UnmarkedReleases {
 
  private:
   void closeUnused();
+  void removeLinkedTrees(const InstanceRecord& instance);
 
   Host& host_;
+  Background remover_;
   std::vector<std::weak_ptr<const ReleaseManifest>> watched_;
   Timer timer_;
 };

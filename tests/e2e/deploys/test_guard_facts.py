@@ -167,16 +167,20 @@ class OneHost(Services, SharedCluster):
         def readable():
             return [version for version in "12" if (installed / version).stat().st_mode & 1]
 
-        self.c.manifest("old", "service: old\nplace: {hosts: [host1]}\nrun: [bin/run]\nupgrade: {observe: 0s}\n")
+        self.c.manifest("old", "service: old\nplace: {hosts: [host1]}\nrun: [bin/run]\nshared: [tmp]\n"
+                               "upgrade: {observe: 0s}\n")
         key = f"-----BEGIN PRIVATE KEY-----\n{'A' * 64}\n-----END PRIVATE KEY-----\n"
         for version in "12":  # today's client would mark a key, so it is written on the host
             self.c.release("old", version, {"bin/run": f"#!/bin/sh\n# {version}\nexec sleep 9999\n",
                                             "tls.key": "-" * len(key)})
             self.c.run("deploy", "old", version)
+        former_link, current_link = sorted(installed.glob("instances/0/generations/*/release/tls.key"))
         self.c.kill_shim(1)
         self.c.run("status", "old", check=None)
         self.c.run("sync")
         wait_for(lambda: readable() == ["2"], what="the closed release")
+        wait_for(lambda: not former_link.exists(), what="the removal of its linked tree")
+        self.assertTrue(current_link.exists())
         (installed / "2/tls.key").write_text(key)
         self.assertIn("private key in tls.key of old 2", self.c.run("doctor", check=None).stdout)
         self.c.run("rollback", "old", "--yes")
