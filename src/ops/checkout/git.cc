@@ -95,9 +95,14 @@ Result<GitCommit> gitCommitOf(const std::string& source, const CancelToken* canc
 }
 
 bool gitContains(const Inventory& inventory, const std::string& commit, const CancelToken* cancel) {
-  return commit.find_first_not_of("0123456789abcdef") == std::string::npos &&
-         Git{resolvedPath(inventory.directory), cancel}.run(
-             {"merge-base", "--is-ancestor", commit, "HEAD"});
+  const Git git{resolvedPath(inventory.directory), cancel};
+  if (commit.find_first_not_of("0123456789abcdef") != std::string::npos) return false;
+  if (git.run({"merge-base", "--is-ancestor", commit, "HEAD"})) return true;
+  // The oldest commits of a shallow clone still name their parents in the raw format.
+  return gitIsShallow(inventory, cancel) &&
+         git.run({"rev-list", "--format=raw", "--max-parents=0", "HEAD", "--"})
+             .value_or("")
+             .contains(fmt::format("\nparent {}\n", commit));
 }
 
 bool gitIsBehind(const Inventory& inventory, const std::string& commit, const CancelToken* cancel) {

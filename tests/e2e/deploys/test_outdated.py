@@ -22,7 +22,8 @@ TABLE = {
                  "branch":      ((7, 7, 7), (7, 0, 0)),
                  "rebase":      ((0, 0, 0), (0, 0, 0)),
                  "squash":      ((0, 0, 0), (0, 0, 0)),
-                 "revert":      ((0, 7, 7), (0, 0, 0))},
+                 "revert":      ((0, 0, 7), (0, 0, 0)),
+                 "late-revert": ((0, 7, 7), (0, 0, 0))},
     "code": {"behind":          ((7, 7), (0, 0)),
              "branch":          ((0, 0), (0, 0)),
              "rebase":          ((0, 0), (0, 0)),
@@ -97,12 +98,14 @@ class Table(Checkouts):
 
     def make_history(self, history):
         origin = self.origin
-        origin.git("switch", "-c", history, "topic" if history == "revert" else "main")
+        origin.git("switch", "-c", history, "topic" if history.endswith("revert") else "main")
         if history == "rebase":
             origin.commit({"notes": "meanwhile"})
             origin.git("cherry-pick", "topic")
-        elif history == "revert":
-            origin.git("revert", "--no-edit", "HEAD")
+        elif history.endswith("revert"):
+            if history == "late-revert":  # a shallow clone knows the parent of its commit, but no earlier one
+                origin.commit({"notes": "meanwhile"})
+            origin.git("revert", "--no-edit", "topic")
         elif history != "behind":
             if history == "squash":
                 origin.git("merge", "--squash", "topic")

@@ -68,6 +68,7 @@ class DivergedManifest(TeamCase):
         commit(other)
         c.run("apply", "--yes", inventory=other)
 
+        commit(other)  # a shallow clone would know the change as its parent
         c.inventory = str(other)
         self.service("shop", "build: {}\n")  # a revert, which a pipeline gets without its history
         commit(other)
