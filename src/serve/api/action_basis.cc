@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 #include <map>
+#include <set>
 
 #include "base/digest.h"
 #include "base/split.h"
@@ -31,10 +32,17 @@ std::string decisionsText(const ServiceName& service, const ops::Desired& desire
 
 using DesiredByService = std::map<ServiceName, ops::Desired>;
 
+// A rebalance plans from where all instances are, and from which hosts are drained.
+bool plansForCluster(const ActionRequest& request) {
+  const CommandRow* row = findCommandRow(request.command.words);
+  return row != nullptr && row->api == ApiSubject::kServiceOrCluster;
+}
+
 // For a host, these are the services that are on it, or may return to it.
 Result<DesiredByService> servicesOfRequest(registry::Registers& registers,
                                            const Inventory& inventory,
                                            const ActionRequest& request) {
+  if (plansForCluster(request)) return ops::readAllDesired(registers);
   DesiredByService found;
   const CommandRow* row = findCommandRow(request.command.words);
   if (row == nullptr || row->api == ApiSubject::kOwnGroup) return found;
@@ -56,7 +64,8 @@ Result<DesiredByService> servicesOfRequest(registry::Registers& registers,
 // The other actions use only what is deployed.
 bool readsManifests(const ActionRequest& request) {
   constexpr std::array<std::string_view, 4> kActions = {"deploy", "rollback", "scale", "migrate"};
-  return !request.host.empty() || std::ranges::contains(kActions, request.command.words.front());
+  return !request.host.empty() || plansForCluster(request) ||
+         std::ranges::contains(kActions, request.command.words.front());
 }
 
 std::string manifestText(const Inventory& inventory, const ServiceName& service) {
@@ -96,7 +105,7 @@ Result<NewestOperation> newestOperationOf(registry::Registers& registers,
 }
 
 struct BasisParts {
-  std::string manifests{};
+  std::string inputs{};  // manifests and drained hosts, which no awaited operation may change
   std::string decisions{};
   std::string operations{};  // the newest one of each service; only with `lock_wait`
   bool would_wait = false;
@@ -107,14 +116,18 @@ Result<BasisParts> readBasisParts(registry::Registers& registers, const Inventor
   BasisParts parts;
   CCTL_TRY(const DesiredByService services, servicesOfRequest(registers, inventory, request));
   for (const auto& [service, desired] : services) {
-    if (readsManifests(request)) parts.manifests += manifestText(inventory, service);
+    if (readsManifests(request)) parts.inputs += manifestText(inventory, service);
     parts.decisions += decisionsText(service, desired);
     if (request.command.lock_wait.empty()) continue;
     CCTL_TRY(const NewestOperation newest, newestOperationOf(registers, service, request, moment));
     parts.operations += newest.id + "\n";
     parts.would_wait |= newest.runs;
   }
-  for (std::string* text : {&parts.manifests, &parts.decisions, &parts.operations})
+  if (plansForCluster(request)) {
+    CCTL_TRY(const std::set<HostName> drained, ops::readDrained(registers));
+    parts.inputs += fmt::format("drained {}\n", fmt::join(drained, " "));
+  }
+  for (std::string* text : {&parts.inputs, &parts.decisions, &parts.operations})
     *text = sha256Hex(*text).substr(0, 16);
   return parts;
 }
@@ -125,7 +138,7 @@ Result<std::string> readBasis(registry::Registers& registers, const Inventory& i
                               const ActionRequest& request) {
   CCTL_TRY(const BasisParts parts,
            readBasisParts(registers, inventory, request, Moment::kBeforeLock));
-  return fmt::format("{}-{}-{}", parts.manifests, parts.decisions,
+  return fmt::format("{}-{}-{}", parts.inputs, parts.decisions,
                      parts.would_wait ? parts.operations : "0");
 }
 
@@ -133,7 +146,7 @@ Result<bool> basisHolds(registry::Registers& registers, const Inventory& invento
                         const ActionRequest& request, Moment moment) {
   CCTL_TRY(const BasisParts now, readBasisParts(registers, inventory, request, moment));
   const std::vector<std::string_view> then = splitAt(request.basis, "-");
-  return then.size() == 3 && then[0] == now.manifests &&
+  return then.size() == 3 && then[0] == now.inputs &&
          (then[1] == now.decisions || then[2] == now.operations);
 }
 

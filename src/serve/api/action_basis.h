@@ -3,7 +3,8 @@
 //
 // It covers the version, the settings, the placement and the stops of the action's services, and
 // the master's manifests if the action reads them. It leaves out what only happens to services,
-// such as a crash, so that a confirmation works in an outage.
+// such as a crash, so that a confirmation works in an outage. For a rebalance it covers all
+// services, and which hosts are drained.
 //
 // With `lock_wait`, the user confirms an action that follows the operations which are running. Its
 // basis then also holds for whatever those decide, but not after any other operation.
