@@ -78,9 +78,18 @@ const STEPS = {
     await appears(`${crashes.length} times`, card("Events"));
   },
 
+  async "show the crash although the present host does not answer"() {
+    await page.route("**/api/v1/status?*", (route) => route.fulfill({ status: 503 }));
+    await open("services/web/0");
+    await appears("The last output is unavailable.");
+    await appears("last words of", card("Last crash"));
+    await page.unroute("**/api/v1/status?*");
+  },
+
   async "have one row for the failover"() {
     await open("timeline?service=web&since=1h");
     await appears("failed over to", card("Events"));
+    await appears("migrate web/0 --to", card("Events"));
     assert.equal(await card("Events").getByRole("listitem").filter({ hasText: "Failover" }).count(), 1);
   },
 
@@ -97,6 +106,7 @@ const STEPS = {
     await appears("The log is incomplete.", card("Logs"));
     await execute(given.boot);
     await appears(`started on ${given.former}`, card("Logs"));
+    await appears("last words of", card("Last crash"));
   },
 
   async "chart the time on former hosts"() {
@@ -205,7 +215,13 @@ const STEPS = {
     await appears("Not every zone can be lost.");
     await appears(/Without zone a: api\/0, api\/1, notes\/0 would be down/);
 
+    await clusterctl("drain", "host3", "--yes");
     await button("Rebalance").click();
+    await appears("No instance would change.", dialog);
+    await clusterctl("undrain", "host3");
+    await button("Rebalance the hosts", dialog).click();
+    await appears("Nothing was changed", dialog.getByRole("alert"));
+
     const { moves } = await ask("rebalance", "--dry-run");
     assert.equal(moves.length, 1);
     await appears(`Move ${moves[0].instance} from ${moves[0].from} to host3`, dialog);

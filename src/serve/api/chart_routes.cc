@@ -52,8 +52,8 @@ Result<SurveyedHosts> hostsOfChart(const Call& call, const Target& target, Surve
                                    const ChartPoints& recent, WallTime since) {
   if (spansPeriod(recent, since) || !call.api.cluster.model().service(target.service))
     return current;
-  CCTL_TRY(SurveyedHosts former, hostsSince(call, target, since));
-  current.merge(former);
+  CCTL_TRY(HostsOfPeriod former, hostsSince(call, target, since));
+  current.merge(former.had_it);
   return current;
 }
 

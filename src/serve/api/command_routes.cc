@@ -113,6 +113,11 @@ Answer followLogs(const Call& call, const CommandCall& command, int lines) {
   if (!call.parameters.has("since")) {  // which means another time for each reader
     wish.key = command.text();
     for (const Placed& one : instances) wish.key += fmt::format(" {}@{}", one.instance, one.host);
+    // A search warns of the former hosts that it cannot read, which is wrong once they are back.
+    if (call.parameters.has("grep"))
+      for (const auto snapshot = call.api.cluster.model().snapshot();
+           const auto& [name, host] : snapshot->hosts)
+        if (host->state != HostState::kUp) wish.key += fmt::format(" -{}", name);
   }
   const std::shared_ptr<LogStream> stream = call.api.log_streams.open(wish);
   if (!stream) return errorResponse(429, "too many different logs are being followed; close one");

@@ -56,9 +56,9 @@ Answer getCrashes(const Call& call) {
   CCTL_TRY(const auto given, call.parameters.time("since", now));
   const WallTime since = given.value_or(now - std::chrono::hours(24));
   const Target target{*filter.service, filter.index};
-  CCTL_TRY(const SurveyedHosts had_it, hostsSince(call, target, since));
+  CCTL_TRY(const HostsOfPeriod past, hostsSince(call, target, since));
 
-  const std::vector<HostName> hosts(had_it.begin(), had_it.end());
+  const std::vector<HostName> hosts(past.had_it.begin(), past.had_it.end());
   CCTL_TRY(const auto threads, call.takeThreads(std::max<size_t>(hosts.size(), 1)));
   SilentSink sink;
   const auto pool = call.api.cluster.borrowHosts(sink, &call.gone);
@@ -68,9 +68,8 @@ Answer getCrashes(const Call& call) {
   });
 
   std::vector<std::string> unread;
-  for (const auto snapshot = call.api.cluster.model().snapshot();
-       const auto& [name, host] : snapshot->hosts)
-    if (host->state != HostState::kUp) unread.push_back(name.str());
+  unread.reserve(past.unknown.size());
+  for (const HostName& host : past.unknown) unread.push_back(host.str());
   std::vector<Crash> crashes;
   size_t total = 0;
   for (size_t i = 0; i < hosts.size(); ++i) {

@@ -36,16 +36,23 @@ Result<std::map<HostName, Reply>> surveyHosts(const Call& call, const ClusterSna
   return replies;
 }
 
-// The hosts that are up, and had one of the target's instances at `since` or later.
-inline Result<SurveyedHosts> hostsSince(const Call& call, const Target& target, WallTime since) {
+struct HostsOfPeriod {
+  SurveyedHosts had_it{};
+  SurveyedHosts unknown{};  // not up, or too late with their answer
+};
+
+// The hosts that had one of the target's instances at `since` or later.
+inline Result<HostsOfPeriod> hostsSince(const Call& call, const Target& target, WallTime since) {
   const auto ask = [&](ops::ShimClient& shim, Deadline deadline) {
     return shim.call<protocol::LogListReply>(ops::requestForPastOf(target), deadline, &call.gone);
   };
-  CCTL_TRY(const auto replies,
-           surveyHosts<protocol::LogListReply>(call, *call.api.cluster.model().snapshot(), ask));
-  SurveyedHosts hosts;
+  const auto snapshot = call.api.cluster.model().snapshot();
+  CCTL_TRY(const auto replies, surveyHosts<protocol::LogListReply>(call, *snapshot, ask));
+  HostsOfPeriod hosts;
   for (const ops::InstanceStay& stay : ops::staysSince(since, target, replies))
-    hosts.insert(stay.where.host);
+    hosts.had_it.insert(stay.where.host);
+  for (const auto& [name, host] : snapshot->hosts)
+    if (!replies.contains(name)) hosts.unknown.insert(name);
   return hosts;
 }
 

@@ -81,8 +81,15 @@ Json pastProblemsJson(const std::vector<ClusterEvent>& events,
     return std::tie(a->at, a->id) > std::tie(b->at, b->id);
   });
   failures.resize(std::min(failures.size(), kOverviewPastProblems));
+  std::vector<TimelineEntry> entries;
+  for (const ClusterEvent* event : failures) {
+    TimelineEntry entry = timelineEntryOf(*event);
+    dateAtOutage(entry, events);
+    entries.push_back(std::move(entry));
+  }
+  std::ranges::stable_sort(entries, std::greater<>(), &TimelineEntry::at);
   Json past = Json::array();
-  for (const ClusterEvent* event : failures) past.push_back(timelineJson(timelineEntryOf(*event)));
+  for (const TimelineEntry& entry : entries) past.push_back(timelineJson(entry));
   return past;
 }
 

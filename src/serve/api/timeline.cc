@@ -70,11 +70,12 @@ std::string plainCommand(const std::string& typed, const std::string& verb) {
 
 // "deploy 1.0 → 1.1". If no version says what was done, the command does: "scale api 8".
 std::string changeSummary(const ops::ChangeRecord& change) {
-  constexpr std::array<std::string_view, 6> kWithoutVersion = {"scale", "drain", "undrain",
-                                                               "stop",  "start", "restart"};
-  if (std::ranges::count(kWithoutVersion, change.action) > 0 &&
-      change.command.contains(" " + change.action + " "))
-    return plainCommand(change.command, change.action);
+  constexpr std::array<std::string_view, 8> kWithoutVersion = {
+      "scale", "drain", "undrain", "stop", "start", "restart", "migrate", "rebalance"};
+  if (const std::string typed = change.command + " ";
+      std::ranges::contains(kWithoutVersion, change.action) &&
+      typed.contains(" " + change.action + " "))
+    return plainCommand(typed, change.action);
   std::string text = change.action;
   if (!change.to.empty() && !change.from.empty() && change.from != change.to)
     text += fmt::format(" {} →", change.from);

@@ -97,14 +97,24 @@ class MovedInstanceTest(InstancePastTest):
         [third] = {"host1", "host2", "host3", "host4"} - {first, self.host_of("web/0"), self.host_of("web/1")}
         c.run("--lock-wait", "2m", "migrate", "web/0", "--to", third, "--yes")
         self.follow(self.token, "show the newest crash, and a command that fetches its core",
+                    "show the crash although the present host does not answer",
                     "have one row for the failover", "find the lines of every host, without the secret",
                     "chart the time on former hosts",
                     keepsCores=self.keeps_cores, hasMoved=True, mayAllHaveAlerts=True, hosts=3, secret=SECRET)
 
+        # A host that is late with its answer must not pass for one without crashes.
+        c.bed.exec(number, "kill", "-STOP", *map(str, c.shim_pids(number)))
+        self.assertIn(first, self.master.get("crashes", service="web")["unread_hosts"])
+
         c.bed.kill(number)
         wait_for(lambda: self.master.get(f"hosts/{first}")["state"] == "down", seconds=120, what="the host's loss")
-        self.follow(self.token, "repeat a search when a former host returns", former=first,
-                    boot=["sh", "-c", c.testbed_command("boot", number)])
+        search = "logs?service=web&index=0&grep=started&follow=true"
+        with self.master.stream(search):  # a colleague's, which has missed the host
+            self.follow(self.token, "repeat a search when a former host returns", former=first,
+                        boot=["sh", "-c", c.testbed_command("boot", number)])
+            wait_for(lambda: self.master.get(f"hosts/{first}")["state"] == "up", what="the host's return")
+            with self.master.stream(search) as later:
+                later.until("line", lambda line: line["host"] == first)
 
         # A host keeps the secrets of a former instance no longer than those of its service.
         kept = Path(c.live_path(number, "services/web/instances/0/past-secrets"))
@@ -163,6 +173,14 @@ class DeadHostTest(PastCase):
         self.follow(token, "drain a dead host, and keep its data", dead=dead)
         self.assertEqual([one["host"] for one in self.master.get("instances", service="notes")["instances"]], [dead])
 
+        # The host reports its lost processes at its boot, but the overview dates them at its outage.
+        def times_of(kind):
+            return {one["at"] for one in self.master.get("overview")["past_problems"] if one["kind"] == kind}
+
+        self.c.bed.boot(int(dead.removeprefix("host")))
+        wait_for(lambda: times_of("lost") and times_of("host-down"), seconds=120, what="the host's return")
+        self.assertLessEqual(max(times_of("lost")), max(times_of("host-down")))
+
 
 @needs_node
 class RebalanceTest(PastCase):
@@ -181,6 +199,7 @@ class RebalanceTest(PastCase):
         self.start_master()
         self.follow(self.add_token("mover"), "show what the loss of a zone costs, and rebalance")
         self.assertIn("host3", [self.host_of("api/0"), self.host_of("api/1")])
+        self.assertEqual(self.master.get("timeline", service="api", q="rebalance by")["total"], 1)
 
 
 @needs_node

@@ -1,7 +1,7 @@
 import { drainInstance, migrate, restart, start, stop, undrainInstance } from "../actions/action";
 import { ActionButton } from "../actions/button";
 import { pathOf, url } from "../api/client";
-import { serviceChanged } from "../api/live";
+import { hostReturned, serviceChanged } from "../api/live";
 import { useResource } from "../api/resource";
 import type { Crashes, Exit, Instance, Page, Service } from "../api/types";
 import { ExitOutput } from "../components/failures";
@@ -25,9 +25,13 @@ function mainGeneration(instances: Instance[]): Instance | undefined {
 /** A restart or a move replaces the instance's last exit, so the crash before it comes from its hosts' journals. */
 function LastCrash({ of, shown }: { of: Instance; shown?: Exit | null }) {
   const { instance, service, index, host, condition } = of;
-  const { data } = useResource<Crashes>(
-    url("crashes", { service, index, limit: 1 }), { on: serviceChanged(service), spacingMs: 5000 });
+  const { data, error } = useResource<Crashes>(url("crashes", { service, index, limit: 1 }), {
+    on: (notice) => serviceChanged(service)(notice) || hostReturned(notice),
+    everyMs: 30_000, // a busy host may have missed its turn to answer
+    spacingMs: 5000,
+  });
   const crash = data?.crashes[0];
+  if (!data && error) return <Callout tone="warn">The last crash is unavailable. {error}</Callout>;
   if (!crash || shown?.at === crash.exit.at || (condition === "backoff" && crash.host === host)) return null;
   const formerHost = crash.host === host ? undefined : crash.host;
   const place = formerHost && <> on <HostLink host={formerHost} /></>;
@@ -48,17 +52,17 @@ function LastOutput({ instance }: { instance: Instance }) {
     spacingMs: 2000,
   });
   const exit = status.data?.instances.find((one) => one.generation === generation)?.last_exit;
-  if (!exit && status.error) return <Callout tone="warn">The last output is unavailable. {status.error}</Callout>;
   const tone = toneOf(instance.condition);
   return (
     <>
+      {!exit && status.error && <Callout tone="warn">The last output is unavailable. {status.error}</Callout>}
       {exit && (
         <Card title="Last output" tone={tone === "bad" || tone === "warn" ? tone : undefined}
           note={<>{exitText(exit)}, <Age of={exit.at} suffix=" ago" /></>}>
           <ExitOutput instance={instance.instance} exit={exit} name="Lines before the exit" />
         </Card>
       )}
-      {status.data && <LastCrash of={instance} shown={exit} />}
+      {(status.data ?? status.error) && <LastCrash of={instance} shown={exit} />}
     </>
   );
 }

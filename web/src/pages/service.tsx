@@ -21,6 +21,7 @@ import { integer, label, plural } from "../lib/format";
 import { href } from "../lib/route";
 
 const VERSIONS_SHOWN = 8;
+const WITHOUT_VERSION = ["signal", "scale", "drain", "undrain", "stop", "start", "restart", "migrate", "rebalance"];
 /** The detail of a deploy starts so if no instance has failed. */
 const WAITING_CANARY = "stopped after the canary";
 
@@ -86,8 +87,8 @@ function CommitLine({ name, commit }: { name: string; commit: GitCommit }) {
 
 /** What an action did, if no version says that: "SIGQUIT to api/0", or its command. */
 function deedOf({ action, outcome, detail, command }: HistoryEntry): string {
-  if (!["signal", "scale", "drain", "undrain", "stop", "start", "restart"].includes(action)) return "";
-  const fromVerb = command.slice(command.indexOf(` ${action} `) + 1);
+  if (!WITHOUT_VERSION.includes(action)) return "";
+  const fromVerb = command.slice(`${command} `.indexOf(` ${action} `) + 1);
   return (outcome === "done" && detail) || fromVerb;
 }
 
