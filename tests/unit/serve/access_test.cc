@@ -68,8 +68,8 @@ TEST_CASE("access: services limit every role, and may be patterns") {
     CHECK(allows(token, "alerts_silence 1h --service=search-api") ==
           (role == kOperate || role == kOnCall));
     for (const char* line :
-         {"logs search-db", "logs web", "logs search-unknown", "status", "history --cluster",
-          "alerts", "restart search-api web", "restart --host=a", "drain host1",
+         {"logs search-db", "logs web", "logs search-unknown", "history", "history --cluster",
+          "events", "restart search-api web", "restart --host=a", "drain host1",
           "alerts_silence 1h", "alerts_silence 1h --service=search-api --service=web"})
       CHECK_MESSAGE(!allows(token, line), line);
   }
