@@ -5,6 +5,7 @@
 #include <algorithm>
 #include "base/digest.h"
 #include "base/file.h"
+#include "model/core/account_paths.h"
 #include "model/core/host_paths.h"
 #include "model/core/tmp_dir_path.h"
 #include "shim/data/entries.h"
@@ -106,7 +107,8 @@ class HostStorage final : public Storage {
     return shim::linkCurrent(host_.root, id.ref, id.generation);
   }
   bool hasData(const InstanceRef& ref) override {
-    return hasEntries(paths::dataDir(host_.root, ref.service, ref.index));
+    return hasEntries(paths::dataDir(host_.root, ref.service, ref.index)) ||
+           hasEntries(paths::homeDir(host_.root, ref.service, ref.index));
   }
   bool isDataAbsent(const InstanceRef& ref) override {
     return hasStorageRecord(host_.root, ref) &&

@@ -88,6 +88,7 @@ constexpr Regression kRegressions[] = {
 
 // The oracle of the random schedules judges these.
 constexpr const char* kMustConverge[] = {
+    "power-off host2; power-off host1; $ retire web; wait 30",
     ("with installed-masters; edit setting; $ deploy web 1 --pipeline --settings; wait 300; $ "
      "deploy web 2 --lock-wait --pipeline"),
     ("with installed-masters; edit setting; $ deploy web 3-crash --pipeline --settings; wait "

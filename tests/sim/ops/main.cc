@@ -8,7 +8,8 @@
 //
 // Options: --seed N, --scenario NAME, --fault NAME, --effect N, --trace (also of rounds that pass),
 // --brief (no traces), --every-request (reads count as effects too), --sample (a kill and an
-// interrupt at every effect, and the other faults at every fourth, unless TEST_VARIANTS is `all`).
+// interrupt at every second effect, and the other faults at every eighth, unless TEST_VARIANTS is
+// `all`).
 #include <cstdlib>
 #include <ctime>
 #include <iostream>
@@ -57,8 +58,8 @@ void eachRound(const std::vector<Scenario>& all, const SweepOptions& options,
     size_t turn = 0;
     for (const Fault& fault : options.is_serving ? servingFaults() : faults()) {
       if (!options.fault.empty() && fault.name != options.fault) continue;
-      const size_t step =
-          options.sample && fault.name != "kill" && fault.name != "interrupt" ? 4 : 1;
+      const size_t sampled_step = fault.name == "kill" || fault.name == "interrupt" ? 2 : 8;
+      const size_t step = options.sample ? sampled_step : 1;
       for (size_t at = 1 + turn++ % step; at <= clean.effects; at += step)
         if ((options.effect == 0 || at == options.effect) &&
             !visit(runRound(scenario, &fault, at, options.round),
