@@ -294,8 +294,10 @@ class StoredData(unittest.TestCase):
             self.open(stored_data.restore(self.c, HERE / "0.12.0/data.tar.gz"), *READY_IN_0_11, "safe/0", "safe/1")
             self.check_changes()
             self.check_defaults_arrive_in_place("safe")
-            self.assertEqual([self.c.get(one)[1]["env"]["SEAL"] for one in self.c.endpoints("safe")],
-                             ["not-a-real-seal-1", "not-a-real-seal-2"])
+            for host in 1, 2:
+                pid = self.c.instances("safe")[f"safe/{host - 1}"]["pid"]
+                self.assertIn(f"SEAL=not-a-real-seal-{host}\0",
+                              self.c.bed.exec(host, "cat", f"/proc/{pid}/environ").stdout)
             safe = self.c.bed.live_root(1) / "opt/clusterctl/services/safe"
             self.assertEqual((safe / "1/.env").stat().st_mode & 0o007, 0)
             self.c.run("stop", "safe/0", "--yes")
