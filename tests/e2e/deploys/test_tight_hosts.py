@@ -109,9 +109,14 @@ class TightHosts(Scenarios):
 
     def test_the_cost_of_a_zone_is_known_before_the_change(self):
         self.deployed("web", place=ZONED % 4, more="failover: true\nlimits: {reserve: 2G}\n")
-        self.assertIn("zone a or b can be lost", self.c.run("top", "-n", "1", "--interval", "100ms").stdout)
+        self.assertNotIn("losing zone", self.c.run("plan").stderr)
         self.c.edit("web", "2G", "3G")
         self.assertIn("losing zone b leaves 6.0 GiB unplaced", self.c.run("plan", check=None).stderr)
+
+    @real_hosts  # `top` asks the hosts from threads, and the simulator has only one
+    def test_top_names_the_zones_that_can_be_lost(self):
+        self.deployed("web", place=ZONED % 2, more="failover: true\nlimits: {reserve: 64M}\n")
+        self.assertIn("zone a or b can be lost", self.c.run("top", "-n", "1", "--interval", "100ms").stdout)
 
     @real_hosts
     def test_prefer_restarts_nothing_and_sync_follows_a_label(self):
