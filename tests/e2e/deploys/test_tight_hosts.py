@@ -113,11 +113,6 @@ class TightHosts(Scenarios):
         self.c.edit("web", "2G", "3G")
         self.assertIn("losing zone b leaves 6.0 GiB unplaced", self.c.run("plan", check=None).stderr)
 
-    @real_hosts  # `top` asks the hosts from threads, and the simulator has only one
-    def test_top_names_the_zones_that_can_be_lost(self):
-        self.deployed("web", place=ZONED % 2, more="failover: true\nlimits: {reserve: 64M}\n")
-        self.assertIn("zone a or b can be lost", self.c.run("top", "-n", "1", "--interval", "100ms").stdout)
-
     @real_hosts
     def test_prefer_restarts_nothing_and_sync_follows_a_label(self):
         self.deployed("index", place=ZONED % 2)
@@ -155,6 +150,16 @@ class TightHosts(Scenarios):
         drained = self.c.json("drain", "host4", "--skip-unreachable", "--yes", check=4)
         self.assertEqual([one["service"] for one in drained["services"]], ["web"])
         self.assertIn("may run twice", self.c.run(*move, "--allow-degraded", check=4).stderr)
+
+
+class ZonesInTop(Scenarios):
+    HOSTS = 4
+    furnish = TightHosts.furnish
+
+    @real_hosts  # `top` asks the hosts from threads, and the simulator has only one
+    def test_top_names_the_zones_that_can_be_lost(self):
+        self.deployed("web", place=ZONED % 2, more="failover: true\nlimits: {reserve: 64M}\n")
+        self.assertIn("zone a or b can be lost", self.c.run("top", "-n", "1", "--interval", "100ms").stdout)
 
 
 if __name__ == "__main__":
