@@ -44,9 +44,9 @@ class HostShares(NetworkCase):
         c.bed.exec(1, "kill", "-KILL", str(forwarder))
         self.service("leaky", 1, ["/usr/bin/python3", "-c", LEAKER, "{{connect.db.port}}"], connect={"db": "db"})
         c.run("deploy", "leaky")
-        [problem] = wait_for(lambda: self.problems("shim"), what="the warning")
-        self.assertEqual(problem["severity"], "warning")
-        self.assertIn("leaky held", problem["text"])
+        # The problem is critical until the shim has replaced the forwarder, which may take a second.
+        wait_for(lambda: [(one["severity"], "leaky held" in one["text"]) for one in self.problems("shim")]
+                 == [("warning", True)], what="the warning")
         self.assertEqual(self.greeting(1, self.link_port()), "hello")
 
     def test_a_worker_that_is_killed_for_memory_is_an_event_and_a_warning(self):
