@@ -11,18 +11,20 @@ namespace cctl::shim {
 // `record` is one of /dev/kmsg. `since` is counted from the boot.
 bool reportsOomKill(std::string_view record, int pid, Millis since);
 
-// A restart waits for the answer, so it reads each record once, and only after a new kill.
+// A restart waits for the answer, so a long backlog of records is read only after a new kill.
 class OomLog {
  public:
-  explicit OomLog(std::string log = "/dev/kmsg", std::string counters = "/proc/vmstat");
+  explicit OomLog(const std::string& log = "/dev/kmsg", std::string counters = "/proc/vmstat");
 
   // False if this user may not read the log.
   bool hasKilled(int pid, uint64_t start_ticks);
 
  private:
-  void readNewRecords();
+  void catchUp();
+  bool mayHaveNewKill();
+  bool readToEnd(size_t most_records);  // false if more may follow
 
-  const std::string log_path_, counters_path_;
+  const std::string counters_path_;
   Fd log_;
   // The kernel counts a kill before it logs it, so each count is followed by two reads.
   std::string count_ = "0";

@@ -62,21 +62,21 @@ TEST_CASE("cgroups 2: limits in a group outside the shim's unit, which stays as 
   CHECK(cgroups.killedForMemory("svc/0/3") == 12);
 }
 
-TEST_CASE("the kernel's log is read only after a new kill, and only from where it was left") {
+TEST_CASE("a long backlog of the kernel's log is read only after a new kill") {
   Tree tree;
   tree.group("");
   const auto kill_of = [](int pid) { return fmt::format("3,1,5,-;Killed process {} (a)\n", pid); };
   const Fd log = openFile(tree.path("kmsg"), O_WRONLY | O_CREAT, 0600).value();
   REQUIRE(writeAll(log.get(), kill_of(11)));
-  REQUIRE(replaceFile(tree.path("vmstat"), "a 1\noom_kill 1\nb 1\n"));
+  REQUIRE(replaceFile(tree.path("vmstat"), "a 1\noom_kill 0\nb 1\n"));
   OomLog kills(tree.path("kmsg"), tree.path("vmstat"));
   CHECK(kills.hasKilled(11, 0));
 
-  REQUIRE(::lseek(log.get(), 0, SEEK_SET) == 0);
-  REQUIRE(writeAll(log.get(), kill_of(99) + kill_of(12)));
+  REQUIRE(writeAll(log.get(), std::string(1 << 20, '\n') + kill_of(12)));
   CHECK_FALSE(kills.hasKilled(12, 0));
+  REQUIRE(writeAll(log.get(), std::string(1 << 20, '\n') + kill_of(13)));
   REQUIRE(replaceFile(tree.path("vmstat"), "a 1\noom_kill 2\nb 1\n"));
-  CHECK(kills.hasKilled(12, 0));
+  CHECK(kills.hasKilled(13, 0));
   CHECK(kills.hasKilled(11, 0));
   CHECK_FALSE(kills.hasKilled(99, 0));
 }
