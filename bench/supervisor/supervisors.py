@@ -300,7 +300,7 @@ class OursBasic(Ours):
         record = self.service_environment["BENCH_RECORD"]
         os.chmod(record, 0o666)
         return {**super().spec(name, generation, digest), "user": "nobody", "sandbox": self.sandbox,
-                "mounts": [{"host": record, "inside": record, "read_only": False}]}
+                "has_home": True, "mounts": [{"host": record, "inside": record, "read_only": False}]}
 
 
 class OursStrict(OursBasic):

@@ -73,11 +73,12 @@ Result<Fd> Launcher::openProgram(const Launch& launch) const {
   return fileStartsWith(program, "#!") ? Fd() : std::move(program);
 }
 
-Result<Launched> Launcher::start(const Launch& launch, const Streams& streams,
-                                 int32_t* pid_slot) const {
+Result<Launched> Launcher::start(const Launch& launch, const Streams& streams, int32_t* pid_slot,
+                                 KeptSandbox* kept) const {
   CCTL_TRY(const Fd program, openProgram(launch));
   SpawnRequest request = requestFor(launch, streams);
   request.exe_fd = program.get();
+  request.kept_sandbox = kept;
   for (const std::string& name : launch.pid_variables) request.addOwnPid(name);
   if (launch.user) givePipesTo(*launch.user, streams);
   Cgroups::Group group;

@@ -27,9 +27,10 @@ class Launcher {
       : cache_(cache), cgroups_(cgroups) {}
 
   // Returns once the program is executed; see spawn() for the errors and for `pid_slot`. For
-  // Place::kInstance, call endHurry() soon.
+  // Place::kInstance, call endHurry() soon. `kept` is for a process that may be restarted.
   [[nodiscard]] Result<Launched> start(const Launch& launch, const Streams& streams,
-                                       int32_t* pid_slot = nullptr) const;
+                                       int32_t* pid_slot = nullptr,
+                                       KeptSandbox* kept = nullptr) const;
   // Verifies the program. The descriptor is invalid if the program must be executed by its path.
   [[nodiscard]] Result<Fd> openProgram(const Launch& launch) const;
 

@@ -20,7 +20,9 @@ bool isAtOrBelow(const std::string& path, const std::string& dir) {
 class SandboxPlanner {
  public:
   SandboxPlanner(const protocol::GenerationSpec& spec, const SandboxFacts& facts)
-      : spec_(spec), facts_(facts), plan_{.is_strict = spec.sandbox == Sandbox::kStrict} {}
+      : spec_(spec),
+        facts_(facts),
+        plan_{.is_strict = spec.sandbox == Sandbox::kStrict, .host_mounts = facts.host_mounts} {}
 
   SandboxPlan plan() {
     for (const std::string& path : facts_.proc_mounts)

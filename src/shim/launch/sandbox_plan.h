@@ -19,6 +19,7 @@ struct SandboxFacts {
   PrivateDirs private_dirs;
   std::vector<std::string> proc_mounts{};  // below /proc; a new one would lack them
   std::string core_dir{};                  // that core_pattern names, if the program leaves cores
+  uint64_t host_mounts = 0;                // see SandboxPlan
 };
 
 // kBadInput if it has too many mounts.

@@ -103,7 +103,8 @@ std::string whyNoSandbox(bool is_strict) {
   const SharedNumber reported = makeSharedNumber();
   succeedsInChild([&] {
     *reported = EPERM;  // A filter of the host may kill the child.
-    *reported = enterSandbox(plan) ? static_cast<uint64_t>(errno) : 0;
+    const bool has_failed = enterSandbox(plan) || (is_strict && !installCallFilter());
+    *reported = has_failed ? static_cast<uint64_t>(errno) : 0;
     return true;
   });
   // A host that is only short of processes gets the sandbox, and each start reports what fails.
@@ -142,7 +143,6 @@ std::optional<const char*> enterSandbox(const SandboxPlan& plan) {
       return mount.below.empty() ? mount.base.c_str() : mount.below.back().c_str();
   }
   ::umask(mask);
-  if (plan.is_strict && !installCallFilter()) return "a seccomp filter";
   return std::nullopt;
 }
 

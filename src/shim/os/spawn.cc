@@ -21,6 +21,7 @@
 #include <new>
 
 #include "base/file.h"
+#include "shim/os/call_filter.h"
 #include "shim/os/interpreter.h"
 #include "shim/os/proc.h"
 #include "shim/os/process_tag.h"
@@ -123,6 +124,7 @@ struct ChildNotes {
   int error = 0;
   Limits lowered;
   const char* subject = nullptr;  // of kSandbox; it points into the request
+  std::optional<KeptSandbox::Handles> new_sandbox{};
 };
 
 ChildNotes* notes_page = nullptr;
@@ -200,11 +202,13 @@ constexpr int kHurried = SCHED_RR | SCHED_RESET_ON_FORK;
 
 class Child {
  public:
-  Child(const SpawnRequest& request, const Given& given, char** argv, char** env)
-      : request_(request), given_(given), argv_(argv), env_(env) {}
+  Child(const SpawnRequest& request, const Given& given, const KeptSandbox* fitting, char** argv,
+        char** env)
+      : request_(request), given_(given), fitting_(fitting), argv_(argv), env_(env) {}
 
   [[noreturn]] void run() {
     hurry();
+    if (request_.sandbox != nullptr) enterMounts(*request_.sandbox);
     if (given_.low && ::syscall(SYS_close_range, static_cast<unsigned>(kLowestFd), kMaxFd,
                                 CLOSE_RANGE_UNSHARE) != 0)
       giveUp(kFiles);
@@ -303,11 +307,24 @@ class Child {
   void confine() {
     if (request_.no_new_privs && ::prctl(PR_SET_NO_NEW_PRIVS, 1UL, 0UL, 0UL, 0UL) != 0)
       giveUp(kSandbox);
-    if (request_.sandbox == nullptr) return;
-    if (const auto failed = enterSandbox(*request_.sandbox)) {
-      sharedNotes().subject = *failed;
-      giveUp(kSandbox);
+    if (request_.sandbox != nullptr && request_.sandbox->is_strict && !installCallFilter())
+      giveUpSandbox("a seccomp filter");
+  }
+
+  // It comes first: with the low numbers, the child still shares the shim's descriptors.
+  void enterMounts(const SandboxPlan& plan) {
+    if (fitting_ != nullptr) {
+      if (!fitting_->enter()) giveUpSandbox("its mount namespace");
+      return;
     }
+    if (const auto failed = enterSandbox(plan)) giveUpSandbox(*failed);
+    if (request_.kept_sandbox != nullptr && given_.low)
+      sharedNotes().new_sandbox = KeptSandbox::openOwn();
+  }
+
+  [[noreturn]] void giveUpSandbox(const char* subject) {
+    sharedNotes().subject = subject;
+    giveUp(kSandbox);
   }
 
   void setLimits() {
@@ -394,6 +411,7 @@ class Child {
 
   const SpawnRequest& request_;
   const Given& given_;
+  const KeptSandbox* fitting_;
   char** argv_;
   char** env_;
   int exe_fd_ = given_.exe;
@@ -555,12 +573,15 @@ Result<Spawned> spawn(const SpawnRequest& request, int32_t* pid_slot) {
   ChildNotes& notes = sharedNotes();
   notes = {kNoStep, 0, {}};
   const LowNumbers numbers(request);
-  Child child(request, numbers.given(), argv.data(), env.data());
+  KeptSandbox* const kept = request.kept_sandbox;
+  const bool fits = kept && request.sandbox && kept->checkFits(*request.sandbox);
+  Child child(request, numbers.given(), fits ? kept : nullptr, argv.data(), env.data());
   int32_t own_slot = 0;
   static pid_t hurried = 0;  // one at a time: many would keep the shim from its processor
   if (request.hurry && hurried != 0) endHurry(std::exchange(hurried, 0));
   const pid_t pid = cloneWith(child, numbers.given().low, pid_slot ? pid_slot : &own_slot);
   if (pid < 0) return failErrno(errno, "cannot begin a process");
+  if (notes.new_sandbox) kept->keep(*request.sandbox, *notes.new_sandbox);
   if (notes.step != kNoStep) {
     reap(pid);
     if (pid_slot) *pid_slot = 0;

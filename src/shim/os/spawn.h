@@ -10,7 +10,7 @@
 #include "base/fd.h"
 #include "base/result.h"
 #include "model/core/scheduling.h"
-#include "shim/os/sandbox.h"
+#include "shim/os/kept_sandbox.h"
 #include "shim/os/users.h"
 
 namespace cctl::shim {
@@ -37,6 +37,7 @@ struct SpawnRequest {
   unsigned umask = 022;
   uint64_t capabilities = 0;    // ambient, for a user other than root: bit N is capability N
   const SandboxPlan* sandbox = nullptr;
+  KeptSandbox* kept_sandbox = nullptr;  // is entered if it fits, and otherwise gets the new one
   bool no_new_privs = false;
   std::optional<uint64_t> most_processes;  // lowers the hard limit too, after `limits`
   bool ends_with_shim = false;  // killed when the supervisor dies

@@ -211,6 +211,7 @@ class HostTree final : public ProcessTree {
     if (main_.own_child) host_.loop.atTurnEnd([pid = main_.pid] { reapChild(pid); });
     run_ = {};
     main_ = {};
+    releaseSandboxSoon();
   }
 
   void close() override {
@@ -325,6 +326,11 @@ class HostTree final : public ProcessTree {
     memory_kills_.begin();
   }
 
+  // A sandbox keeps disks in use, so only a start in this turn gets it.
+  void releaseSandboxSoon() {
+    sandbox_release_ = host_.loop.after(Millis(0), [this] { sandbox_ = {}; });
+  }
+
   // Before each process, because pre_start may have changed the files.
   void restoreConfigFiles() {
     if (spec_.pre_start) std::ignore = restoreFiles(host_.root, spec_);
@@ -354,7 +360,10 @@ class HostTree final : public ProcessTree {
     run_.started = host_.loop.clock().wall();
     memory_kills_.begin();
     PidSlot* slot = host_.survivors.slot(id().name());
-    CCTL_TRY(Launched launched, host_.launcher().start(plan, streams, slot ? &slot->pid : nullptr));
+    releaseSandboxSoon();  // unless the start succeeds
+    CCTL_TRY(Launched launched,
+             host_.launcher().start(plan, streams, slot ? &slot->pid : nullptr, &sandbox_));
+    sandbox_release_.reset();
     Spawned& child = launched.process;
     host_.loop.atTurnEnd([pid = child.pid] { endHurry(pid); });
     main_ = {.pid = child.pid,
@@ -490,7 +499,10 @@ class HostTree final : public ProcessTree {
                            .ended = host_.loop.clock().wall(),
                            .working_dirs = {startDirOf(host_.root, spec_)}};
     if (!run_.working_dir.empty()) process.working_dirs.insert(run_.working_dir);
-    if (!spec_.container) collectCrashReport(host_.root, process, &host_.loop);
+    // The restart need not wait for the search.
+    if (!spec_.container)
+      host_.loop.atTurnEnd(
+          [&host = host_, process] { collectCrashReport(host.root, process, &host.loop); });
     // The kernel may not report a dump that it could not finish.
     if (report.core || !exit.hasStatus() ||
         (report.signal && report.signal != SIGKILL && spec_.leavesCores()))
@@ -514,6 +526,8 @@ class HostTree final : public ProcessTree {
   MainProcess main_;
   const TreeMembers members_;
   MemoryKills memory_kills_{host_, spec_};
+  KeptSandbox sandbox_;
+  Timer sandbox_release_;
   Run run_;  // watches the descriptor in main_
 };
 

@@ -12,6 +12,7 @@
 #include "base/file.h"
 #include "shim/launch/sandbox_plan.h"
 #include "shim/os/core_pattern.h"
+#include "shim/os/kept_file.h"
 #include "shim/storage/account_dirs.h"
 #include "shim/storage/home.h"
 #include "shim/storage/mount_table.h"
@@ -23,8 +24,12 @@ using protocol::GenerationSpec;
 
 uint64_t halfOfHostsProcesses() {
   uint64_t least = UINT64_MAX;
-  for (const char* path : {"/proc/sys/kernel/pid_max", "/proc/sys/kernel/threads-max"}) {
-    const std::string text = readFile(path, 64).value_or("");
+  static std::array files{KeptProcFile("/proc/sys/kernel/pid_max"),
+                          KeptProcFile("/proc/sys/kernel/threads-max")};
+  for (KeptProcFile& file : files) {
+    file.openIfNeeded();
+    std::array<char, 32> text{};
+    if (::pread(file.get(), text.data(), text.size(), 0) <= 0) continue;
     uint64_t number = UINT64_MAX;
     std::from_chars(text.data(), text.data() + text.size(), number);
     least = std::min(least, number);
@@ -47,7 +52,9 @@ void makeVolatileSources(const GenerationSpec& spec) {
 
 SandboxFacts observeForSandbox(const std::string& root, const GenerationSpec& spec, uid_t uid) {
   SandboxFacts facts{root, withoutLinks(root), privateDirsOf(root, uid)};
-  for (const MountEntry& one : mountsBelow(readMountTable(), "/proc"))
+  const CurrentMounts& mounts = currentMounts();
+  facts.host_mounts = mounts.revision;
+  for (const MountEntry& one : mountsBelow(mounts.table, "/proc"))
     if (std::ranges::none_of(facts.proc_mounts, [&](const std::string& known) {
           return one.point == known || isBelow(one.point, known);
         }))

@@ -43,6 +43,12 @@ void linkToHomeInData(const HomePlaces& places) {
   std::ignore = ::symlink(target.c_str(), places.beside.c_str());
 }
 
+bool isDirOfUser(const std::string& path, const User& user) {
+  struct stat info{};
+  return ::lstat(path.c_str(), &info) == 0 && S_ISDIR(info.st_mode) && info.st_uid == user.uid &&
+         info.st_gid == user.gid;
+}
+
 void makeDirOfUser(const std::string& path, const User& user) {
   if (::mkdir(path.c_str(), 0700) != 0 && errno != EEXIST) return;
   if (const Fd dir(::open(path.c_str(), kOpenEntry | O_DIRECTORY)); dir)
@@ -56,6 +62,7 @@ void makeHome(const std::string& root, const protocol::GenerationSpec& spec, con
   const bool has_moved = isRealDirectory(places.inside);
   // A guest may see only the data, and a rename cannot reach another file system.
   if (!has_moved && spec.data_of.empty() && mountIdOf(places.data) == mountIdOf(places.instance)) {
+    if (isDirOfUser(places.beside, user)) return;
     ::unlink(places.beside.c_str());  // a link whose data was removed
     return makeDirOfUser(places.beside, user);
   }

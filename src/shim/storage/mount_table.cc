@@ -1,6 +1,8 @@
 #include "shim/storage/mount_table.h"
 
 #include <fcntl.h>
+#include <poll.h>
+#include <sys/stat.h>
 
 #include <algorithm>
 #include <climits>
@@ -8,6 +10,7 @@
 
 #include "base/file.h"
 #include "base/split.h"
+#include "shim/os/kept_file.h"
 
 namespace cctl::shim {
 namespace {
@@ -59,7 +62,22 @@ MountTable readMountTable() {
   return parseMountTable(readFile("/proc/self/mountinfo").value_or(""));
 }
 
+const CurrentMounts& currentMounts() {
+  static CurrentMounts mounts;
+  static KeptProcFile file("/proc/self/mountinfo");
+  const bool is_new = file.openIfNeeded();
+  pollfd change{.fd = file.get(), .events = POLLPRI, .revents = 0};
+  if (!is_new && ::poll(&change, 1, 0) == 0 && !mounts.table.empty()) return mounts;
+  mounts = {readMountTable(), mounts.revision + 1};
+  return mounts;
+}
+
 std::string mountIdOf(const std::string& path) {
+  if (struct statx info{}; ::statx(AT_FDCWD, path.c_str(), AT_NO_AUTOMOUNT | AT_STATX_DONT_SYNC,
+                                   STATX_MNT_ID, &info) == 0 &&
+                           (info.stx_mask & STATX_MNT_ID) != 0)
+    return std::to_string(info.stx_mnt_id);
+  // Before Linux 5.8.
   const auto handle = openFile(path, O_PATH);
   if (!handle) return {};
   const std::string info =

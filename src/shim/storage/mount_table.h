@@ -1,6 +1,7 @@
 // The mounts of this host. Nothing here touches a mounted file system, unless it says so.
 #pragma once
 
+#include <cstdint>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -23,6 +24,13 @@ using MountTable = std::vector<MountEntry>;
 // `text` is that of /proc/self/mountinfo.
 MountTable parseMountTable(std::string_view text);
 MountTable readMountTable();
+
+struct CurrentMounts {
+  MountTable table;
+  uint64_t revision = 0;  // grows with each change
+};
+// Reads the table only if the kernel reports a change since the last call.
+const CurrentMounts& currentMounts();
 
 // Both touch `path`. The ID is empty if it is missing.
 std::string mountIdOf(const std::string& path);

@@ -151,6 +151,39 @@ class Account(SandboxCase):
         self.assertEqual(self.pid(), pid)
 
 
+class Restart(SandboxCase):
+    def host(self, script):
+        return self.c.bed.exec(1, f"set -e; {script}").stdout.strip()
+
+    def list_after_crash(self, change, path):
+        """Only a first crash is followed by a start at once, so each gets a new process."""
+        self.c.run("restart", "app", "--yes")
+        before = self.pid()
+        self.host(f"{change.format(pid=before)}; kill -KILL {before}")
+        after = wait_for(lambda: (pid := self.pid()) != before and pid, what="the restart")
+        return self.host(f"ls /proc/{after}/root{path}")
+
+    def test_it_keeps_the_namespace_only_while_a_new_one_would_be_the_same(self):
+        c = self.cluster(1)
+        self.host("mkdir -p /srv/drop /srv/disk; rm -rf /run/user")
+        self.service("app", 1, SLEEP, sandbox="strict", mounts=[{"host": "/srv/drop", "inside": "/tmp/in/drop"}])
+        c.run("deploy", "app")
+        for change, path, expected in [
+                ("touch /proc/{pid}/root/home/mark", "/home", "mark"),  # a new namespace has a new cover
+                ("mv /srv/drop /srv/old; mkdir /srv/drop; touch /srv/drop/new", "/tmp/in/drop", "new"),
+                ("cd /proc/{pid}/root/tmp; mv in renamed", "/tmp/in/drop", "new"),
+                ("mkdir -p /run/user/7", "/run/user", ""),
+                ("mount -t tmpfs none /srv/disk; touch /srv/disk/file", "/srv/disk", "file"),
+                ("nsenter -m -t {pid} mount -t tmpfs none /srv/disk", "/srv/disk", "file")]:
+            with self.subTest(change):
+                self.assertEqual(self.list_after_crash(change, path), expected)
+
+        listing = "ls -l " + " ".join(f"/proc/{pid}/fd" for pid in c.shim_pids(1)) + " || true"
+        self.assertIn("mnt:", self.host(listing))
+        c.run("stop", "app", "--yes")
+        wait_for(lambda: "mnt:" not in self.host(listing), what="the end of the namespace")
+
+
 class Arrival(SandboxCase):
     def deploy_as_before(self, c):
         """Its generation has neither a home nor a sandbox, as one of 0.12.0."""
