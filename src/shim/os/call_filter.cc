@@ -135,7 +135,8 @@ class CallProgram {
     begin(kSocket);
     loadArgument(0);
     // A packet socket needs the capability net_raw anyway.
-    for (const uint32_t family : {AF_INET, AF_INET6, AF_NETLINK, AF_PACKET})
+    for (const uint32_t family :
+         std::to_array<uint32_t>({AF_INET, AF_INET6, AF_NETLINK, AF_PACKET}))
       jump(BPF_JEQ, family, kAllowed, {});
     begin(kSocketPair);  // which `socket` ends with too
     loadArgument(0);
