@@ -33,9 +33,13 @@ bool parseFileLine(std::string_view line, ReleaseFile& file) {
 
 }  // namespace
 
-CCTL_DESCRIBE(PushListStart) { v.maybe("has_base", m.has_base); }
+CCTL_DESCRIBE(PushListStart) {
+  v.maybe("has_base", m.has_base), v.maybe("has_packed_list", m.has_packed_list);
+}
 CCTL_DEFINE_REPLY(PushListStart)
-CCTL_DESCRIBE(PushListRequest) { v.maybe("base_digest", m.base_digest); }
+CCTL_DESCRIBE(PushListRequest) {
+  v.maybe("base_digest", m.base_digest), v.maybe("packed_list", m.packed_list);
+}
 
 CCTL_DEFINE_OP(PushListRequest, "push-list", kNewWork)
 
@@ -44,6 +48,7 @@ std::string encodeRequest(const PushListRequest& request) {
   Json json = encode(request.release);
   json["op"] = opOf<PushListRequest>();
   if (!request.base_digest.empty()) json["base_digest"] = request.base_digest;
+  if (!request.packed_list.empty()) json["packed_list"] = request.packed_list;
   return dumpJson(json);
 }
 

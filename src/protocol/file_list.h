@@ -26,9 +26,11 @@ constexpr const char* kWholeRelease = ".";
 struct PushListRequest {
   PushRequest release;
   std::string base_digest{};  // of another version, from which the list may be a difference
+  std::string packed_list{};  // digestOfPackList() of a pack that the host may have
 };
 struct PushListStart {
-  bool has_base = false;  // the shim expects that difference, and not the whole list
+  bool has_base = false;         // the shim expects that difference, and not the whole list
+  bool has_packed_list = false;  // it has that pack's lines, and expects only the others
 };
 CCTL_DECLARE_REPLY(PushListStart);
 CCTL_DECLARE_REQUEST(PushListRequest);

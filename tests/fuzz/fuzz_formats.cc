@@ -202,7 +202,7 @@ Target pack() {
         });
   };
   require(decode(magic + patch + plain).has_value(), "the corpus is valid");
-  return {{magic + plain, magic + patch + plain},
+  return {{magic + plain, magic + patch + plain, protocol::encodePackHead(plain) + patch},
           [decode](const std::string& input, Mutator&) { (void)decode(input); }};
 }
 

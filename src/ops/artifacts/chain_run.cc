@@ -12,6 +12,7 @@
 #include "ops/artifacts/upload.h"
 #include "ops/core/host_errors.h"
 #include "protocol/chain.h"
+#include "protocol/pack.h"
 
 namespace cctl::ops {
 namespace {
@@ -109,6 +110,8 @@ class ChainRun {
                 .pool_high = pool.last,
                 .unpacked_size = chosen->unpacked_size,
                 .rate = uploadThrottle().rate()};
+      packed_list_ = {protocol::digestOfPackList(chosen->pack.file.get()), chosen->files};
+      std::ranges::sort(packed_list_.files);
       is_first_waiting_ = true;
       awaitState(lock, [&] { return state.is_due || state.has_left || is_directed_; });
       is_first_waiting_ = false;
@@ -129,6 +132,7 @@ class ChainRun {
       return member.place.zone != members_.front().place.zone;
     });
     chained.effort = effort_;
+    if (phase_ == Phase::kChain) chained.packed_list = &packed_list_;
     chained.stored_before = [&]() -> std::optional<uint64_t> {
       const Lock again(mutex_);
       return state.has_fetched ? std::optional(state.first_offset) : std::nullopt;
@@ -320,6 +324,7 @@ class ChainRun {
   const size_t first_ = members_.front().place.is_seed ? 1 : 0;  // that lacks the release
   CancelToken listeners_{operation_.cancel};
   protocol::ChainServeRequest serve_;  // constant from Phase::kChain on
+  PackedList packed_list_;             // likewise
 
   std::mutex mutex_;  // guards what follows; never held while a request waits
   Phase phase_ = Phase::kChoosing;

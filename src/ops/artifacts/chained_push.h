@@ -4,6 +4,8 @@
 #include <cstdint>
 #include <functional>
 #include <optional>
+#include <string>
+#include <vector>
 
 #include "ops/artifacts/pack_cache.h"
 #include "ops/core/operation.h"
@@ -14,6 +16,13 @@ struct ChosenPack {
   const Pack& pack;
   PackEffort effort;
   uint64_t unpacked_size;
+  const std::vector<uint32_t>& files;  // their indices in the release
+};
+
+// The lines of the file list that a host gets with the chain's pack.
+struct PackedList {
+  std::string digest{};           // empty: none
+  std::vector<uint32_t> files{};  // sorted
 };
 
 struct ChainedPush {
@@ -25,6 +34,7 @@ struct ChainedPush {
   std::function<Result<void>(const ChosenPack*)> on_choice{};
   // The later pushes use the same effort, so that they get the same pack.
   std::optional<PackEffort> effort{};
+  const PackedList* packed_list = nullptr;
   // How much of the pack the host had before it fetched from others; nullopt if it has not fetched.
   std::function<std::optional<uint64_t>()> stored_before{};
 };

@@ -49,8 +49,10 @@ auto sortByTimeFrom(const ReleaseInfo& release, const release::ReleaseStore& sto
 
 std::string packName(const ReleaseInfo& release, const ReleaseInfo* base,
                      const std::vector<uint32_t>& needed) {
-  return sha256Hex(fmt::format("{}{} {} {}", protocol::kPackMagic, release.digest,
-                               base ? base->digest : "", fmt::join(needed, ",")));
+  const bool is_listed = needed.size() > protocol::kMostUnlistedFiles;
+  return sha256Hex(fmt::format("{}{} {} {}",
+                               is_listed ? protocol::kListedPackMagic : protocol::kPackMagic,
+                               release.digest, base ? base->digest : "", fmt::join(needed, ",")));
 }
 
 }  // namespace

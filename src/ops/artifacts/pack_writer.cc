@@ -12,6 +12,7 @@
 
 #include "base/file.h"
 #include "ops/fleet/runtime.h"
+#include "protocol/file_list.h"
 #include "protocol/pack.h"
 
 namespace cctl::ops {
@@ -84,6 +85,27 @@ class SegmentEncoder {
   // The result is valid until the next call.
   Result<std::string_view> encode(const SegmentPlan& plan) {
     CCTL_CHECK(readContent(plan));
+    return encodeContent(plan);
+  }
+
+  // Empty if the files are few.
+  Result<std::string> encodeList(const std::vector<PackInput>& inputs) {
+    constexpr size_t kListSegmentSize = 1U << 20U;
+    std::string segments;
+    if (inputs.size() <= protocol::kMostUnlistedFiles) return segments;
+    content_.clear();
+    for (const PackInput& input : inputs) {
+      protocol::appendFileLine(toWireFile(*input.file), content_);
+      if (content_.size() < kListSegmentSize && &input != &inputs.back()) continue;
+      CCTL_TRY(const std::string_view segment, encodeContent({{.size = content_.size()}}));
+      segments += segment;
+      content_.clear();
+    }
+    return segments;
+  }
+
+ private:
+  Result<std::string_view> encodeContent(const SegmentPlan& plan) {
     ZSTD_CCtx_reset(context_.get(), ZSTD_reset_session_and_parameters);
     if (plan.header.base_size == 0)
       set(ZSTD_c_compressionLevel, is_fast_ ? kFastPlainLevel : kPlainLevel);
@@ -100,7 +122,6 @@ class SegmentEncoder {
     return std::string_view(encoded_).substr(0, kHeader + size);
   }
 
- private:
   Result<void> readContent(const SegmentPlan& plan) {
     content_.clear();
     for (const SegmentPlan::Part& part : plan.parts) {
@@ -144,6 +165,10 @@ std::atomic<size_t> pack_threads = std::clamp<size_t>(std::thread::hardware_conc
 
 }  // namespace
 
+protocol::ReleaseFile toWireFile(const FileEntry& file) {
+  return {file.path, file.sha256, file.size, file.isExecutable(), file.link_target};
+}
+
 std::vector<PackInput> pairWithBases(const ReleaseInfo& release,
                                      const std::vector<uint32_t>& needed, const ReleaseInfo* base) {
   std::map<std::string, const FileEntry*> by_path;
@@ -173,7 +198,8 @@ void limitPackThreads(size_t threads) { pack_threads = threads; }
 
 Result<void> writePack(int fd, const std::vector<PackInput>& inputs, const OpenEntry& open_file,
                        const OpenEntry& open_base, PackEffort effort, const CancelToken* cancel) {
-  CCTL_CHECK(writeAll(fd, protocol::kPackMagic));
+  CCTL_TRY(const std::string list, SegmentEncoder(open_file, open_base, effort).encodeList(inputs));
+  CCTL_CHECK(writeAll(fd, protocol::encodePackHead(list)));
   const std::vector<SegmentPlan> plans = planSegments(inputs);
   std::atomic<size_t> next = 0;
   std::mutex mutex;  // guards the file and what follows

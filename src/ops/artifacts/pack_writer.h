@@ -9,10 +9,13 @@
 #include "base/cancel.h"
 #include "base/fd.h"
 #include "model/core/release_info.h"
+#include "protocol/releases.h"
 
 namespace cctl::ops {
 
 constexpr uint64_t kSmallestPatchedFile = 32u << 10;
+
+protocol::ReleaseFile toWireFile(const FileEntry& file);
 
 struct PackInput {
   const FileEntry* file = nullptr;

@@ -3,6 +3,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <span>
 
 #include "model/core/image_layout.h"
 #include "ops/artifacts/chained_push.h"
@@ -11,6 +12,7 @@
 #include "ops/artifacts/upload.h"
 #include "protocol/file_list.h"
 #include "protocol/host_room.h"
+#include "protocol/pack.h"
 #include "protocol/staging.h"
 #include "release/release_json.h"
 
@@ -19,7 +21,6 @@ namespace {
 
 // A longer list is streamed, because a request is held in memory once for each host.
 constexpr size_t kMostFilesInRequest = 1'000;
-constexpr size_t kMostFilesInChainedRequest = 32;
 constexpr uint64_t kLargeImageTable = 256U << 10U;
 constexpr size_t kMostProgramsBytes = 128U << 10U;  // they share a message with the file list
 
@@ -33,23 +34,23 @@ protocol::PushRequest encodePush(const Operation& operation, const ReleaseInfo& 
   return request;
 }
 
-protocol::ReleaseFile toWireFile(const FileEntry& file) {
-  return {file.path, file.sha256, file.size, file.isExecutable(), file.link_target};
-}
-
-// With a `base`, it sends only the difference.
+// With a `base`, it sends only the difference. The host has the lines of `packed` already.
 Result<void> sendFileList(ShimClient::Upload& upload, const ReleaseInfo& info,
-                          const BaseVersion* base) {
+                          const BaseVersion* base, std::span<const uint32_t> packed) {
   std::string lines;
   const auto add = [&](const protocol::ReleaseFile& file) {
     protocol::appendFileLine(file, lines);
     return lines.size() < protocol::kMaxDataPayload ? Result<void>()
                                                     : upload.data(std::exchange(lines, {}));
   };
+  const auto add_file = [&](uint32_t index) {
+    return std::ranges::binary_search(packed, index) ? Result<void>()
+                                                     : add(toWireFile(info.files[index]));
+  };
   if (base == nullptr) {
-    for (const FileEntry& file : info.files) CCTL_CHECK(add(toWireFile(file)));
+    for (uint32_t index = 0; index < info.files.size(); ++index) CCTL_CHECK(add_file(index));
   } else {
-    for (const uint32_t index : base->changed) CCTL_CHECK(add(toWireFile(info.files[index])));
+    for (const uint32_t index : base->changed) CCTL_CHECK(add_file(index));
     for (const std::string& path : base->removed)
       CCTL_CHECK(add({path, protocol::kRemovedFile, 0, false, ""}));
   }
@@ -105,8 +106,10 @@ class Pusher::Attempt {
         chained_(options.chained) {}
 
   Result<void> run() {
-    // A chain does not pass the list on. A streamed one is shorter, and can be a difference.
-    const size_t most = chained_ != nullptr ? kMostFilesInChainedRequest : kMostFilesInRequest;
+    // A streamed list can be a difference, and omit the lines that a chain has passed on.
+    const size_t most = chained_ != nullptr ? protocol::kMostUnlistedFiles : kMostFilesInRequest;
+    const PackedList none;
+    const PackedList& packed = chained_ && chained_->packed_list ? *chained_->packed_list : none;
     const bool listed = protocol::needsFileList(info_.files, &FileEntry::link_target) ||
                         (offer_ != nullptr && info_.files.size() > most);
     bool list_is_due = listed;
@@ -115,7 +118,8 @@ class Pusher::Attempt {
                              ShimClient::Upload& upload) -> Result<void> {
       if (std::exchange(list_is_due, false)) {
         CCTL_TRY(const auto start, protocol::decodeReply<protocol::PushListStart>(frame.payload));
-        return sendFileList(upload, info_, start.has_base ? base : nullptr);
+        return sendFileList(upload, info_, start.has_base ? base : nullptr,
+                            start.has_packed_list ? packed.files : none.files);
       }
       CCTL_TRY(const auto need, protocol::decodeReply<protocol::PushNeed>(frame.payload));
       if (need.files.empty()) return {};
@@ -134,7 +138,8 @@ class Pusher::Attempt {
     if (!listed)
       for (const FileEntry& file : info_.files) request.files.push_back(toWireFile(file));
     CCTL_TRY(const auto reply, listed ? call(protocol::PushListRequest{
-                                            request, base != nullptr ? base->patchable.digest : ""})
+                                            request, base != nullptr ? base->patchable.digest : "",
+                                            packed.digest})
                                       : call(request));
     outcome_.installed = reply.installed;
     return {};
@@ -223,7 +228,7 @@ class Pusher::Attempt {
       const BaseVersion* nearest = nearestBase();
       outcome_.kept = {pack.id, pack.size, nearest ? nearest->patchable.version.str() : ""};
     }
-    if (const ChosenPack chosen{pack, effort, total}; choosesForChain())
+    if (const ChosenPack chosen{pack, effort, total, needed}; choosesForChain())
       CCTL_CHECK(chained_->on_choice(&chosen));
     return putPack(pack);
   }

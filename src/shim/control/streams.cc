@@ -404,8 +404,16 @@ std::shared_ptr<Request> beginListPush(Host& host, const protocol::PushListReque
   for (const ReleaseManifest* one : host.store.releases(request.release.service))
     if (one->digest == request.base_digest) base = host.store.share(one->service, one->version);
   if (!base) base = host.store.findInAnyService(request.release.version, request.base_digest);
-  responder.item(protocol::encodeReply(protocol::PushListStart{base != nullptr}));
-  return std::make_shared<ListPush>(host, request.release, base, responder);
+  auto packed = readPackedList(host.root, request.release.service, request.packed_list);
+  responder.item(
+      protocol::encodeReply(protocol::PushListStart{base != nullptr, packed.has_value()}));
+  protocol::PushRequest release = request.release;
+  if (packed) {
+    release.files = std::move(*packed);
+    // The other lines may belong anywhere between these, and a difference is sorted.
+    if (!base) base = std::make_shared<ReleaseManifest>();
+  }
+  return std::make_shared<ListPush>(host, std::move(release), base, responder);
 }
 
 std::shared_ptr<Request> beginVerify(Host& host, std::vector<Supervisor::Running> running,

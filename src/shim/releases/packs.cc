@@ -13,6 +13,7 @@
 #include "base/file.h"
 #include "model/core/host_paths.h"
 #include "model/core/names.h"
+#include "protocol/file_list.h"
 #include "protocol/pack.h"
 
 namespace cctl::shim {
@@ -50,6 +51,31 @@ Result<void> decodeFrame(std::string_view frame, std::string_view base, std::str
   return {};
 }
 
+Result<void> decodeSegments(const Fd& pack, uint64_t begin, uint64_t end,
+                            const std::function<std::string(const std::string&)>& path_of,
+                            const std::function<Result<void>(std::string_view)>& sink) {
+  std::string header;
+  std::string frame;
+  std::string base;
+  std::string decoded;
+  for (uint64_t at = begin; at < end;) {
+    CCTL_CHECK(protocol::readRange(pack.get(), at, protocol::kSegmentHeaderSize, header));
+    CCTL_TRY(const protocol::PackSegment segment, protocol::parseSegmentHeader(header));
+    CCTL_CHECK(protocol::readRange(pack.get(), at + header.size(), segment.frame_size, frame));
+    at += header.size() + frame.size();
+    base.clear();
+    if (segment.base_size > 0) {
+      CCTL_TRY(const Fd file,
+               openFile(path_of(segment.base_sha256), O_RDONLY | O_NOFOLLOW | O_NONBLOCK));
+      CCTL_CHECK(protocol::readRange(file.get(), segment.base_offset, segment.base_size, base));
+    }
+    decoded.resize(segment.size);
+    CCTL_CHECK(decodeFrame(frame, base, decoded));
+    CCTL_CHECK(sink(decoded));
+  }
+  return {};
+}
+
 }  // namespace
 
 Result<Fd> openPack(const std::string& root, const protocol::PackPutRequest& request) {
@@ -82,34 +108,33 @@ void removeStalePacks(const std::string& root, WallTime now) {
   }
 }
 
+std::optional<std::vector<protocol::ReleaseFile>> readPackedList(const std::string& root,
+                                                                 const std::string& service,
+                                                                 const std::string& digest) {
+  if (digest.empty()) return std::nullopt;
+  const auto pack = openFile(findPack(root, service), O_RDONLY | O_NOFOLLOW);
+  if (!pack || protocol::digestOfPackList(pack->get()) != digest) return std::nullopt;
+  std::vector<protocol::ReleaseFile> files;
+  std::string lines;
+  const auto take = [&](std::string_view bytes) -> Result<void> {
+    if (files.size() > protocol::kMaxListedFiles)
+      return fail(Code::kRefused, "the file list is too large");
+    return protocol::takeFileLines(lines += bytes, files);
+  };
+  const auto list = protocol::findPackList(pack->get());
+  const auto no_base = [](const std::string&) { return std::string(); };
+  if (!list || !decodeSegments(*pack, list->begin, list->end, no_base, take)) return std::nullopt;
+  return files;
+}
+
 Result<void> decodePack(const std::string& path,
                         const std::function<std::string(const std::string&)>& path_of,
                         const std::function<Result<void>(std::string_view)>& sink) {
   CCTL_TRY(const Fd pack, openFile(path, O_RDONLY | O_NOFOLLOW));
   const off_t end = ::lseek(pack.get(), 0, SEEK_END);
   if (end < 0) return failErrno(errno, path);
-  std::string header;
-  CCTL_CHECK(protocol::readRange(pack.get(), 0, protocol::kPackMagic.size(), header));
-  if (header != protocol::kPackMagic) return fail(Code::kCorrupt, "the pack has an unknown format");
-  std::string frame;
-  std::string base;
-  std::string decoded;
-  for (uint64_t at = header.size(); at < static_cast<uint64_t>(end);) {
-    CCTL_CHECK(protocol::readRange(pack.get(), at, protocol::kSegmentHeaderSize, header));
-    CCTL_TRY(const protocol::PackSegment segment, protocol::parseSegmentHeader(header));
-    CCTL_CHECK(protocol::readRange(pack.get(), at + header.size(), segment.frame_size, frame));
-    at += header.size() + frame.size();
-    base.clear();
-    if (segment.base_size > 0) {
-      CCTL_TRY(const Fd file,
-               openFile(path_of(segment.base_sha256), O_RDONLY | O_NOFOLLOW | O_NONBLOCK));
-      CCTL_CHECK(protocol::readRange(file.get(), segment.base_offset, segment.base_size, base));
-    }
-    decoded.resize(segment.size);
-    CCTL_CHECK(decodeFrame(frame, base, decoded));
-    CCTL_CHECK(sink(decoded));
-  }
-  return {};
+  CCTL_TRY(const protocol::PackListRange list, protocol::findPackList(pack.get()));
+  return decodeSegments(pack, list.end, static_cast<uint64_t>(end), path_of, sink);
 }
 
 }  // namespace cctl::shim

@@ -3,11 +3,14 @@
 #pragma once
 
 #include <functional>
+#include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "base/clock.h"
 #include "base/fd.h"
+#include "protocol/releases.h"
 #include "protocol/staging.h"
 
 namespace cctl::shim {
@@ -23,6 +26,12 @@ void removePack(const std::string& root, const std::string& service);
 
 // Removes packs that nobody has written to for a day.
 void removeStalePacks(const std::string& root, WallTime now);
+
+// The lines of the file list in the service's pack, if their segments have this digest. The rest of
+// the pack may be missing or wrong.
+std::optional<std::vector<protocol::ReleaseFile>> readPackedList(const std::string& root,
+                                                                 const std::string& service,
+                                                                 const std::string& digest);
 
 // Decodes a pack and passes the bytes to `sink`. `path_of` returns the path of an installed file
 // with a given SHA-256, or "". Blocks, and needs about 35 MB.

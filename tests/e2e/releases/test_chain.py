@@ -119,12 +119,9 @@ class Chains(SharedCluster):
         steps = self.c.run("-v", *PACED, "release", "push", "filled", "1").stderr
         self.assertEqual(re.findall(r"(host\d)\W+filled 1 installed", steps)[3:], ["host1"], steps)
 
-    def test_a_host_gets_only_the_changed_part_of_the_file_list(self):
-        files = {f"{'long' * 50}{index}": str(index) for index in range(500)}
-        self.add("listed", "0")
-        self.c.release("listed", "1", files)
-        self.c.run("release", "push", "listed", "1")
-        self.c.release("listed", "2", files | {"data": self.data})
+    def test_a_host_gets_by_ssh_only_the_lines_of_the_file_list_that_it_lacks(self):
+        def files(count, mark):
+            return {f"{'long' * 50}{index}": f"{index}{mark}" for index in range(count)}
 
         def received_by_ssh():
             sockets = self.c.bed.exec(4, "nft", "list", "table", "inet", "count").stdout
@@ -133,8 +130,16 @@ class Chains(SharedCluster):
         self.c.bed.exec(4, "nft", "-f", "-", input="table inet count { chain in { "
                         "type filter hook input priority 0; tcp dport 22 counter; }; }\n")
         self.addCleanup(self.c.bed.exec, 4, "nft", "delete", "table", "inet", "count")
-        last = self.push("listed", "2")[3]
-        self.assertLess(received_by_ssh() - last["sent"] * 1.1, sum(map(len, files)))
+        self.add("listed", "0")
+        self.c.run("bootstrap")
+        # The second version changes half of the files, removes one, and has a copy that no pack needs.
+        for version, more in ("1", files(1000, "") | {"gone": "a"}), ("2", files(1000, "") | files(500, "b")):
+            self.data = os.urandom(SIZE)
+            self.c.release("listed", version, more | {"data": self.data, "copy": "7"})
+            before = received_by_ssh()
+            last = self.push("listed", version)[3]
+            self.assertLess(received_by_ssh() - before - last["sent"] * 1.1, sum(map(len, files(500, ""))))
+            self.assertCountEqual(os.listdir(self.c.live_path(4, "services/listed", version)), [*more, "data", "copy"])
 
     def test_direct_transfers_use_no_chain(self):
         settings = Path(self.c.inventory, "cluster.yaml")
