@@ -24,8 +24,8 @@ bool CommandRow::isOn(Surface surface) const {
 // The exceptions know no services, or must not wait for a registry that they may be meant to
 // repair.
 bool CommandRow::seesTeams() const {
-  constexpr std::string_view kExceptions[] = {"bootstrap", "exec",   "import", "ping",  "play",
-                                              "registry",  "render", "schema", "serve", "token"};
+  constexpr std::string_view kExceptions[] = {"bootstrap", "exec",   "ping",  "play",
+                                              "registry",  "render", "serve", "token"};
   return needs == CommandNeeds::kHosts &&
          !std::ranges::contains(kExceptions, name.substr(0, name.find(' ')));
 }

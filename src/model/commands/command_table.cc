@@ -6,9 +6,12 @@ namespace {
 
 constexpr CommandRow kCommandRows[] = {
     {.name = "init", .needs = CommandNeeds::kNoHost, .prints = CommandPrints::kData},
-    {.name = "import"},
+    {.name = "import", .needs = CommandNeeds::kNoHost},
     {.name = "validate", .needs = CommandNeeds::kNoHost, .changes = false},
-    {.name = "schema", .changes = false, .prints = CommandPrints::kData},
+    {.name = "schema",
+     .needs = CommandNeeds::kNoHost,
+     .changes = false,
+     .prints = CommandPrints::kData},
     {.name = "hosts", .needs = CommandNeeds::kNoHost, .changes = false},
     {.name = "render", .prints = CommandPrints::kData},
     {.name = "ping", .changes = false},
