@@ -120,6 +120,9 @@ Result<int> deployStored(Context& context, Remote& remote, const Inventory& inve
 Result<std::string> digestInCluster(Context& context, MasterClient& masters,
                                     const ServiceName& name, const Version& version) {
   const Result<Json> known = releasesInCluster(context, masters, name);
+  // A master learns of a team's service only by its first deploy.
+  if (!known && known.error().code == Code::kNotFound && hasTeamToken(context).value_or(false))
+    return "";
   if (!known) return fail(known.error());
   for (const Json& one : known->at("releases"))
     if (one.at("version") == version.str() && one.at("digest").is_string())
