@@ -103,12 +103,15 @@ Refusal refusalOfRole(const Principal& principal, const Demand& demand) {
                                       ops::tokenRoleName(principal.role));
   if (demand.row != nullptr && demand.row->role == LeastRole::kTeam && !principal.deploysForTeam())
     return fmt::format("'{}' needs SSH, or a team's token with the role deploy", demand.row->name);
+  Principal on_call = principal;
+  on_call.role = ops::TokenRole::kOnCall;
   if (!isOpenToRole(principal, demand))
     return demand.access == Access::kUpload
                ? has +
                      ", but an upload needs a token from 'clusterctl token add NAME --role "
                      "deploy --service SERVICE'"
-               : fmt::format("{}, but this request needs the role operate; {}", has, kWhoGrants);
+               : fmt::format("{}, but this request needs the role {}operate; {}", has,
+                             isOpenToRole(on_call, demand) ? "oncall or " : "", kWhoGrants);
   if (demand.access != Access::kOperate || demand.row == nullptr) return std::nullopt;
   for (const std::string& key : demand.options)
     if (!mayUseOption(principal, *demand.row, key))

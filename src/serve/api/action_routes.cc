@@ -49,7 +49,10 @@ Result<void> addServiceOfSilence(const Call& call, const std::string& id, Demand
     return {};
   CCTL_TRY(const auto silences, readSilences(call.api.cluster.registers(), call.api.clock.wall()));
   const auto found = std::ranges::find(silences, id, &Silence::id);
-  if (found == silences.end())
+  // A team does not see other owners' silences, and a refusal would name the service.
+  if (found == silences.end() ||
+      (!call.principal.limits.team.empty() &&
+       !mayReadService(call.principal, found->service, *call.api.cluster.model().inventory())))
     return fail(Code::kNotFound, "there is no silence {}; it may have ended already", id);
   if (!found->service.empty()) demand.services = {found->service};
   return {};
