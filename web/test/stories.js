@@ -41,6 +41,7 @@ const STORIES = {
     await appears(/ago Rolled back/, rowOf("api"));
     await rowOf("uploads").filter({ hasText: /ago.*ago/ }).waitFor(); // its deploy and its backup
     assert.equal(await card("Services").locator("a.name").last().innerText(), "clusterctl-ingress");
+    await card("Teams").getByRole("row", { name: /search 0 B of 4(\.0)? GiB/ }).waitFor();
     await checkAccessibility();
     await screenshot("daily");
     await link("Logs of api").click();

@@ -128,16 +128,12 @@ void addCapacityMetrics(const Capacity& capacity, Exposition& out) {
 }
 
 void addTeamMetrics(const ClusterSnapshot& cluster, Exposition& out) {
-  const auto count_instances = [&](const ServiceName& service) {
-    const auto found = cluster.services.find(service);
-    return found != cluster.services.end() ? found->second->desired.placement.size() : 0;
-  };
   for (const auto& [name, team] : cluster.inventory->teams) {
     const std::string labels = metricLabel("team", name);
     out.add("team_memory_quota_bytes", "The memory that the team's instances may have.", labels,
             team.memory);
     out.add("team_memory_used_bytes", "What the team's deployed instances take of its quota.",
-            labels, ops::usedMemoryOfTeam(*cluster.inventory, team, count_instances));
+            labels, usedMemoryOfTeam(cluster, team));
   }
 }
 
@@ -253,6 +249,13 @@ void addLinkMetrics(const HostName& host, const std::vector<protocol::LinkStatus
 }
 
 }  // namespace
+
+uint64_t usedMemoryOfTeam(const ClusterSnapshot& cluster, const Team& team) {
+  return ops::usedMemoryOfTeam(*cluster.inventory, team, [&](const ServiceName& service) {
+    const auto found = cluster.services.find(service);
+    return found != cluster.services.end() ? found->second->desired.placement.size() : 0;
+  });
+}
 
 std::string metricsText(const ClusterSummary& summary, const Capacity& capacity,
                         const std::map<HostName, HostMetrics>& hosts) {

@@ -17,6 +17,9 @@ struct HostMetrics {
   protocol::TrafficReply traffic{};
 };
 
+// What its deployed instances take of its quota, in bytes.
+uint64_t usedMemoryOfTeam(const ClusterSnapshot& cluster, const Team& team);
+
 // `hosts` has those that answered.
 std::string metricsText(const ClusterSummary& summary, const Capacity& capacity,
                         const std::map<HostName, HostMetrics>& hosts);

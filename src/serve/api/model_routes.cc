@@ -12,6 +12,7 @@
 #include "ops/plan/targets.h"
 #include "ops/serving/serving.h"
 #include "serve/api/handlers.h"
+#include "serve/api/metrics.h"
 #include "serve/api/timeline.h"
 #include "serve/api/token_advice.h"
 #include "serve/core/problems.h"
@@ -371,6 +372,9 @@ Answer getOverview(const Call& call) {
       {"sends_alerts", !snapshot.inventory->leader_alerts.empty()},
       {"past_problems", pastProblemsJson(call.api.cluster.model().eventsAfter(0), problems)}};
   json["hosts"]["drained"] = drained;
+  for (const auto& [name, team] : snapshot.inventory->teams)
+    json["teams"][name] = {{"memory_used", usedMemoryOfTeam(snapshot, team)},
+                           {"memory_quota", team.memory}};
   return jsonResponse(json);
 }
 

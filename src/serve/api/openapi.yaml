@@ -674,6 +674,15 @@ components:
         problems: {type: array, items: {$ref: "#/components/schemas/Problem"}, description: The 50 most severe}
         problem_count: {type: integer}
         sends_alerts: {type: boolean, description: The inventory has a target for the leader's alerts}
+        teams:
+          type: object
+          description: The memory quota of each team, in bytes; absent without teams
+          additionalProperties:
+            type: object
+            required: [memory_used, memory_quota]
+            properties:
+              memory_used: {type: integer}
+              memory_quota: {type: integer}
         past_problems:
           type: array
           items: {$ref: "#/components/schemas/TimelineEntry"}

@@ -334,6 +334,7 @@ class OnCallTest(BrowserTest):
     def test_three_clicks_lead_from_the_overview_to_the_fix(self):
         self.c.append("cluster.yaml", "registry: {hosts: [host1]}\n"
                                       "groups: {storage: [host2, host3]}\n"
+                                      "teams: {search: {services: ['search-*'], hosts: storage, memory: 4G}}\n"
                                       "alerts: [{on: [crash, host-down, problem], exec: [/bin/true]}]\n")
         self.deploy("database", "15.4", "place: {group: storage, count: 1}\nstateful: true")
         if self.c.instances("database")["database/0"]["host"] != "host3":

@@ -1,6 +1,7 @@
 """Teams deploy their own services through a real master, within their entry in cluster.yaml."""
 
 import json
+import os
 import re
 import shlex
 import unittest
@@ -10,6 +11,7 @@ from pathlib import Path
 from ci_runner import Runner
 from harness import SharedCluster, wait_for
 from manual_sections import read_sections
+from repositories import Repository
 from serve_harness import Master
 
 PAGE = read_sections("docs/teams.md")
@@ -131,6 +133,18 @@ class RefusalsTest(ForegroundCase):
         for output in "42", "[1, 2]", '{"error": "none"}':
             self.assertEqual(team.run("run", "search-count", "--", "/bin/echo", output).stdout, output + "\n")
 
+    def test_a_team_builds_its_first_release_from_a_commit(self):
+        team = self.team()
+        repo = Repository(team.home / "app", {"PATH": os.environ["PATH"], **team.variables})
+        manifest = {"service": "search-built", "limits": {"memory": "128M"}, "build": {},
+                    "run": QUICK["run"], "upgrade": QUICK["upgrade"]}
+        commit = repo.commit({"inventory/cluster.yaml": "cluster: demo\nteam: search\n", "page.txt": "hello",
+                              "inventory/services/search-built.yaml": json.dumps(manifest)})
+        self.assertIn("service", json.loads(repo.run("schema", "service").stdout)["properties"])
+        repo.run("deploy", "search-built")
+        self.addCleanup(self.c.run, "--lock-wait", "1m", "retire", "search-built", "--yes", "--force")
+        self.assertIn(commit, self.c.instances("search-built")["search-built/0"]["version"])
+
     def test_a_team_hears_of_the_mistakes_in_its_manifests(self):
         team = self.team()
         team.run("history", check=77)
@@ -171,6 +185,7 @@ class RefusalsTest(ForegroundCase):
 
         pager = self.team(role="oncall")
         pager.run("restart", "search-own")
+        self.team(role="read").refused("restart", "search-own", because="needs the role oncall or operate")
         for words in (["deploy", "search-own"], ["stop", "search-own", "--yes"], ["logs", "shop"],
                       ["retire", "search-own", "--yes"], ["run", "search-own", "--", "/bin/true"]):
             pager.run(*words, check=77)
@@ -246,6 +261,10 @@ class OwnViewTest(ForegroundCase):
                 self.assertNotRegex(shown, "shop|search-db")
         own = json.loads(shown)
         self.assertEqual((bool(own["alerts"]), len(own["silences"])), (True, 1))
+        for one in self.c.json("alerts")["silences"]:
+            done = pager.run("alerts", "unsilence", one["id"], check=None)
+            self.assertEqual(done.returncode == 0, one["id"] == own["silences"][0]["id"], done.stderr)
+            self.assertNotIn("shop", done.stderr)
 
         quota = {"memory_used": 256 << 20, "memory_quota": 4 << 30}
         self.assertEqual(json.loads(team.run("-o", "json", "status").stdout)["teams"], {"search": quota})
@@ -253,6 +272,7 @@ class OwnViewTest(ForegroundCase):
                          {"search": quota, "shop": {"memory_used": 128 << 20, "memory_quota": 1 << 30}})
         wait_for(lambda: f'team_memory_used_bytes{{team="search"}} {256 << 20}\n'
                  in self.master.request("GET", "/metrics").body.decode(), what="the metric")
+        self.assertEqual(self.master.get("overview")["teams"]["search"], quota)
 
 
 class HandoverTest(ForegroundCase):

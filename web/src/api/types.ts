@@ -86,6 +86,11 @@ export interface TimelineEntry extends Subject {
 
 export type Timeline = Page<"entries", TimelineEntry> & { warnings: string[] };
 
+export interface TeamQuota {
+  memory_used: number;
+  memory_quota: number;
+}
+
 export interface Overview {
   now: string;
   master: Master;
@@ -95,6 +100,7 @@ export interface Overview {
   problems: Problem[];
   problem_count: number;
   sends_alerts: boolean;
+  teams?: Record<string, TeamQuota>;
   past_problems: TimelineEntry[];
 }
 

@@ -10,6 +10,7 @@ import { Card, Empty, PageHeader } from "../components/layout";
 import { ProblemList } from "../components/problems";
 import { SilenceList } from "../components/silences";
 import { type StatusName, statusLabel, toneOf } from "../components/status";
+import { TeamQuotas } from "../components/teams";
 import { integer } from "../lib/format";
 import { href } from "../lib/route";
 import { ServiceGrid } from "./service_grid";
@@ -110,6 +111,7 @@ export function OverviewPage({ overview }: { overview: Overview }) {
       </dl>
       <SilenceList />
       <ServiceGrid hostCount={overview.hosts.total ?? 0} />
+      {overview.teams && <TeamQuotas teams={overview.teams} />}
       <PastProblems events={past} />
     </>
   );
