@@ -11,6 +11,7 @@
 
 #include "base/file.h"
 #include "model/core/host_paths.h"
+#include "protocol/generation_edits.h"
 #include "shim/data/lasting_files.h"
 #include "shim/os/child.h"
 #include "shim/os/connections.h"
@@ -481,6 +482,15 @@ class HostTree final : public ProcessTree {
     return report;
   }
 
+  // A restart waits for the search only if it empties a directory that may have the report.
+  void findCrashReport(const CrashedProcess& process) {
+    const auto search = [&host = host_, process] {
+      collectCrashReport(host.root, process, &host.loop);
+    };
+    if (protocol::usesTmpDir(spec_)) return search();
+    host_.loop.atTurnEnd(search);
+  }
+
   ProcessExit collectExit() {
     ProcessExit exit{
         .report = readStatus(), .left_processes = run_.left_processes, .adopted = !main_.own_child};
@@ -499,10 +509,7 @@ class HostTree final : public ProcessTree {
                            .ended = host_.loop.clock().wall(),
                            .working_dirs = {startDirOf(host_.root, spec_)}};
     if (!run_.working_dir.empty()) process.working_dirs.insert(run_.working_dir);
-    // The restart need not wait for the search.
-    if (!spec_.container)
-      host_.loop.atTurnEnd(
-          [&host = host_, process] { collectCrashReport(host.root, process, &host.loop); });
+    if (!spec_.container) findCrashReport(process);
     // The kernel may not report a dump that it could not finish.
     if (report.core || !exit.hasStatus() ||
         (report.signal && report.signal != SIGKILL && spec_.leavesCores()))

@@ -96,13 +96,14 @@ class CoreTest(CrashCase):
             self.assertNotIn("truncated", self.await_files(name)[0])
         wait_for(lambda: not self.c.bed.exec(1, "find", "/srv/app", "/run/app", "-type", "f").stdout)
 
-    def test_a_crash_report_is_also_found_in_the_log_directory(self):
+    def test_a_crash_report_is_also_found_in_the_log_directory_and_in_one_that_a_restart_empties(self):
         script = '#!/bin/sh\necho fatal >"$1/hs_err_pid$$.log"; echo up; exec sleep 999\n'
-        self.service("redirects", {"bin/run": script}, run='[bin/run, "{{log_dir}}"]', limit=0)
-        self.await_output("redirects", "up")
-        pid = self.pids("redirects")["redirects/0"]
-        self.c.run("signal", "ABRT", "redirects")
-        self.assertEqual(self.await_files("redirects", key="crash_reports")[0]["pid"], pid)
+        for name, place, more in ("redirects", "{{log_dir}}", ""), ("emptied", ".", "workdir: '{{tmp_dir}}'"):
+            self.service(name, {"bin/run": script}, more, run=f'[bin/run, "{place}"]', limit=0)
+            self.await_output(name, "up")
+            pid = self.pids(name)[f"{name}/0"]
+            self.c.run("signal", "ABRT", name)
+            self.assertEqual(self.await_files(name, key="crash_reports")[0]["pid"], pid)
 
     def test_a_deploy_warns_if_the_kernel_cannot_write_a_core(self):
         done = self.service("shipped", {"bin/run": SLEEPS}, "workdir: release\n")
