@@ -88,5 +88,6 @@ check "that service is retired" cluster retire pool --yes
 . ./containers.sh
 . ./rootless.sh
 postgresql_before_reboot
+chmod 666 /dev/ttyS0  # the services report their end there, as their own accounts
 echo "ok - the host reboots"
 systemctl reboot
