@@ -25,6 +25,9 @@ other_main_pid() { [ "$(systemctl show -P MainPID $unit)" != "$1" ] && systemctl
 if [ -d inventory ]; then  # the second boot
   postgresql_after_reboot
   check "bob's other service had got its stop.signal" test "$(wc -l </home/bob/stops)" = 2
+  for service in plain limited; do
+    check "$service had ended in its own way" ls /opt/clusterctl/tmp/*/var/$service.ended
+  done
   check "the services are back" cluster status --strict
   echo "ok - the end"
   exec systemctl poweroff
@@ -45,7 +48,7 @@ done
 echo 'limits: {memory: 64M, cpu: 0.5}' >>inventory/services/limited.yaml
 cat >release/bin/server <<'SERVER'
 #!/bin/bash
-trap 'echo "ok - $1 ends in its own way with the host" >/dev/ttyS0; exit' TERM
+trap ': >"/var/tmp/$1.ended"; exit' TERM
 sleep 100000 & wait
 SERVER
 chmod +x release/bin/server
@@ -88,6 +91,6 @@ check "that service is retired" cluster retire pool --yes
 . ./containers.sh
 . ./rootless.sh
 postgresql_before_reboot
-chmod 666 /dev/ttyS0  # the services report their end there, as their own accounts
+rm /opt/clusterctl/tmp/*/var/limited.ended  # of the process that was replaced
 echo "ok - the host reboots"
 systemctl reboot
