@@ -98,20 +98,24 @@ bool isOpenToRole(const Principal& principal, const Demand& demand) {
   }
 }
 
+// The roles with which this token could make the request.
+std::string_view rolesFor(Principal principal, const Demand& demand) {
+  principal.role = ops::TokenRole::kOnCall;
+  return isOpenToRole(principal, demand) ? "oncall or operate" : "operate";
+}
+
 Refusal refusalOfRole(const Principal& principal, const Demand& demand) {
   const std::string has = fmt::format("the token {} has the role {}", principal.name,
                                       ops::tokenRoleName(principal.role));
   if (demand.row != nullptr && demand.row->role == LeastRole::kTeam && !principal.deploysForTeam())
     return fmt::format("'{}' needs SSH, or a team's token with the role deploy", demand.row->name);
-  Principal on_call = principal;
-  on_call.role = ops::TokenRole::kOnCall;
   if (!isOpenToRole(principal, demand))
     return demand.access == Access::kUpload
                ? has +
                      ", but an upload needs a token from 'clusterctl token add NAME --role "
                      "deploy --service SERVICE'"
-               : fmt::format("{}, but this request needs the role {}operate; {}", has,
-                             isOpenToRole(on_call, demand) ? "oncall or " : "", kWhoGrants);
+               : fmt::format("{}, but this request needs the role {}; {}", has,
+                             rolesFor(principal, demand), kWhoGrants);
   if (demand.access != Access::kOperate || demand.row == nullptr) return std::nullopt;
   for (const std::string& key : demand.options)
     if (!mayUseOption(principal, *demand.row, key))
