@@ -1,8 +1,12 @@
 #include "protocol/chain.h"
 
+#include <algorithm>
+
 #include "protocol/define.h"
 
 namespace cctl::protocol {
+
+Millis chainReportPeriod(Millis age) { return std::clamp(age / 20, Millis(200), Millis(1'000)); }
 
 CCTL_DESCRIBE(ChainServeRequest) {
   v("service", m.service), v("id", m.id), v("size", m.size), v("sha256", m.sha256);

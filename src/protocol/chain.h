@@ -5,14 +5,15 @@
 #include <cstdint>
 #include <string>
 
+#include "base/clock.h"
 #include "protocol/declare.h"
 #include "protocol/messages.h"
 
 namespace cctl::protocol {
 
 // Offers a pack, as far as the host has it, to the peer that proves `key`. The items are
-// ChainReports, five a second. It lasts until it is cancelled or its connection ends. kLocked if
-// the service's pack is in another chain.
+// ChainReports: one for each piece of news, and at least one in each chainReportPeriod(). It lasts
+// until it is cancelled or its connection ends. kLocked if the service's pack is in another chain.
 struct ChainServeRequest {
   std::string service{};
   std::string id{};  // as in PackPutRequest
@@ -35,6 +36,10 @@ struct ChainReport {
   std::string problem{};  // why the connection has failed
   bool is_fatal = false;  // the problem is the host's own, and ends the request
 };
+
+// From 200 ms in a new chain to a second in one of 20 s or more. The sender must acknowledge each
+// report of each host, and a chain that lasts long has a slow link or can afford later repairs.
+Millis chainReportPeriod(Millis age);
 
 // Makes a host that serves a pack fetch the rest of it from another one, in place of any earlier
 // source. The reply is Empty, and the reports say how it goes.

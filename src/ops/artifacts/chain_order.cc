@@ -5,14 +5,18 @@
 #include <tuple>
 #include <utility>
 
+#include "protocol/chain.h"
+
 namespace cctl::ops {
 namespace {
 
-constexpr Millis kChainSilence{1'000};
+// These count the periods in which hosts report.
+constexpr int kChainSilence = 5;
 // Passing the first host costs another upload. A host that returns sooner also keeps its place.
-constexpr Millis kChainLongSilence{3'000};
-constexpr Millis kHopWindow{1'000};
-constexpr Millis kHopStall{3'000};
+constexpr int kChainLongSilence = 15;
+constexpr int kHopWindow = 5;
+constexpr int kHopStall = 15;
+
 constexpr Millis kLeastTimeToConnect{500};
 
 bool mayFeed(const ChainHost& sender, const ChainHost& receiver) {
@@ -66,8 +70,8 @@ std::vector<ChainMove> ChainDirector::step(Millis now, const std::vector<ChainFa
 // Silence counts only while other hosts are heard. Otherwise the sender's own link or CPU is at
 // fault.
 void ChainDirector::takeFacts(Millis now, const std::vector<ChainFacts>& facts) {
-  constexpr Millis kLongestStep{300};
-  const Millis passed = now - last_report_ > kLongestStep ? Millis(0) : now - now_;
+  period_ = protocol::chainReportPeriod(now);
+  const Millis passed = now - last_report_ > period_ * 3 / 2 ? Millis(0) : now - now_;
   now_ = now;
   for (size_t i = 0; i < members_.size(); ++i) {
     Member& member = members_[i];
@@ -96,11 +100,12 @@ void ChainDirector::updateOrder(size_t index, bool has_reported) {
     std::erase(order_, index);
     if (member.supply == Supply::kChain) setSupply(index, Supply::kLeft, "it cannot take part");
   } else if (is_in_order && !has_reported) {
-    if (member.silent_for < (order_.front() == index ? kChainLongSilence : kChainSilence)) return;
+    const int periods = order_.front() == index ? kChainLongSilence : kChainSilence;
+    if (member.silent_for < periods * period_) return;
     std::erase(order_, index);
     member.source.reset();
   } else if (!is_in_order && has_reported) {
-    if (member.silent_for >= kChainLongSilence || member.demerit != Demerit::kNone)
+    if (member.silent_for >= kChainLongSilence * period_ || member.demerit != Demerit::kNone)
       return demote(index, Demerit::kLate);
     const auto is_behind = [&](size_t other) {
       return other > index || members_[other].demerit != Demerit::kNone;
@@ -123,14 +128,14 @@ void ChainDirector::checkHop(size_t index) {
   if (!is_current || lag == 0 || offset != member.progress.offset) member.progress = {now_, offset};
   if (!isConnected(member)) member.window = {now_, offset};
 
-  if (is_current && (member.facts.is_broken || now_ - member.progress.time >= kHopStall))
+  if (is_current && (member.facts.is_broken || now_ - member.progress.time >= kHopStall * period_))
     return repairHop(index, /*is_slow=*/false);
   if (has_upload_ended_ && !member.has_connected && now_ - member.asked_at >= kLeastTimeToConnect)
     member.fallback = "it has not reached another host";
   if (source.supply == Supply::kUpload && source.demerit == Demerit::kNone && !has_upload_ended_ &&
       member.facts.direct_rate > 3 * lead_rate_ && index == 1)
     return demote(*member.source, Demerit::kAtFault);
-  if (now_ - member.window.time < kHopWindow) return;
+  if (now_ - member.window.time < kHopWindow * period_) return;
   const Mark from = std::exchange(member.window, {now_, offset});
   // A hop also breaks when its sender fills up or dies, so only failures in a row count.
   if (offset > from.offset) member.failures = 0;

@@ -6,7 +6,7 @@
 // | Observation                                     | Repair                               |
 // | ----------------------------------------------- | ------------------------------------ |
 // | A host is full, or has no listener              | It leaves.                           |
-// | It is silent for a second                       | It is passed until it reports again. |
+// | It misses five reports                          | It is passed until it reports again. |
 // | A hop breaks, stalls or is slow                 | The receiver moves to the end.       |
 // | The same sender's next hop is bad too           | The sender moves to the end.         |
 // | A hop between zones is bad                      | The receiver falls back.             |
@@ -122,6 +122,7 @@ class ChainDirector {
   uint64_t size_;
   bool has_leader_;
   Millis now_{0};
+  Millis period_{0};  // of the hosts' reports
   Millis last_report_{0};
   uint64_t lead_rate_ = 0;  // the best average of any host, in bytes per second
   bool has_upload_ended_ = false;

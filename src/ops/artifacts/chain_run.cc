@@ -19,7 +19,7 @@ namespace {
 
 constexpr Millis kChainTick{20};
 constexpr Millis kAskLockedHostEvery{200};
-constexpr Millis kLastReportWithin{2'000};  // after a host's upload has ended
+constexpr Millis kLastReportWithin{3'000};  // after a host's upload has ended
 constexpr Millis kChainSessionSilence{30'000};
 
 // The first push, the director, each host's reports and each installation have a thread.

@@ -5,6 +5,7 @@
 
 #include <array>
 #include <cerrno>
+#include <chrono>
 #include <functional>
 #include <optional>
 #include <utility>
@@ -42,12 +43,13 @@ class ChainProcess {
   }
 
   void report() {
-    constexpr Millis kReportEvery{200};
     if (!channel_.isCongested()) channel_.send(fetcher_.report());
-    next_report_ = loop_.after(kReportEvery, [this] { report(); });
+    const auto age = std::chrono::duration_cast<Millis>(clock_.steady() - began_);
+    next_report_ = loop_.after(protocol::chainReportPeriod(age), [this] { report(); });
   }
 
   const SystemClock clock_{};
+  const SteadyTime began_ = clock_.steady();
   EventLoop loop_{clock_};
   ChainPack pack_;
   Fd listener_;

@@ -5,6 +5,9 @@
 #include <algorithm>
 #include <map>
 #include <random>
+#include <tuple>
+
+#include "protocol/chain.h"
 
 namespace cctl::ops {
 namespace {
@@ -24,6 +27,7 @@ class ChainModel {
     ChainMove order{.kind = ChainMove::Kind::kInstall};
     Millis ordered_at{0};
     ChainFacts facts{};
+    Millis next_report{0};
     std::optional<Millis> done{};
   };
 
@@ -109,6 +113,11 @@ class ChainModel {
     }
     facts.offset = node.offset += bytes;
     if (node.offset == kSize && !node.done) node.done = now;
+    const auto news = [](const ChainFacts& one) {
+      return std::tuple(one.hop, one.is_connected, one.is_broken, one.offset == kSize);
+    };
+    if (now < node.next_report && news(facts) == news(node.facts)) return node.facts;
+    node.next_report = now + protocol::chainReportPeriod(now) / kTick * kTick;
     return node.facts = facts;
   }
 };
@@ -150,6 +159,19 @@ TEST_CASE("chain: one bad host, in any place, does not hold up the others") {
       model.run();
       CHECK(model.timeOfHealthy() < ChainModel::kOneUpload * 1.5);
       CHECK(model.busiest() < ChainModel::kSize * 3 / 2);
+    }
+}
+
+TEST_CASE("chain: a long chain needs few reports, and still passes a host that dies late") {
+  for (const ChainFault fault : {ChainFault::kNone, ChainFault::kDead, ChainFault::kPauses})
+    for (size_t bad = 1; bad < 8; ++bad) {
+      INFO("fault ", static_cast<int>(fault), " of host ", bad);
+      ChainModel model(hostsInZones(8, 1));
+      model.nodes[bad] = {.fault = fault, .since = Millis(22'000)};
+      model.run();
+      CHECK(model.timeOfHealthy() < ChainModel::kOneUpload * 1.25);
+      CHECK(model.uploaded == ChainModel::kSize);
+      CHECK(model.nodes[0].facts.reports < 3 * (ChainModel::kOneUpload / Millis(1'000)));
     }
 }
 
