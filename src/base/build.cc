@@ -1,5 +1,7 @@
 #include "base/build.h"
 
+#include <fmt/format.h>
+
 #include <array>
 #include <charconv>
 #include <ctime>

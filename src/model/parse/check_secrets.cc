@@ -1,5 +1,7 @@
 #include "model/parse/check_secrets.h"
 
+#include <algorithm>
+
 #include "model/render/member_uses.h"
 #include "model/render/repository.h"
 #include "model/render/secret_uses.h"
@@ -40,7 +42,7 @@ void checkSecretsOfHosts(const Inventory& inventory, Problems& problems) {
       of_backups = membersNamedIn(repositoryTexts(*inventory.backups), "secret");
     if (of_routes.empty() && of_backups.empty()) continue;
     for (const auto& [name, source] : definedSecrets(inventory, manifest)) {
-      if (std::ranges::count(of_routes, name) > 0)
+      if (std::ranges::contains(of_routes, name))
         requireOneValue(source, name, "the ingress", problems);
       if (of_backups.contains(name)) requireOneValue(source, name, "`backups`", problems);
     }

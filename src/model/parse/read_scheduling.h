@@ -2,7 +2,7 @@
 #pragma once
 
 #include "model/core/scheduling.h"
-#include "model/parse/reader.h"
+#include "model/parse/schema.h"
 
 namespace cctl {
 
