@@ -2,8 +2,8 @@
 
 #include <algorithm>
 #include <cmath>
+#include <flat_map>
 #include <map>
-#include <memory>
 #include <queue>
 #include <string>
 #include <tuple>
@@ -42,29 +42,49 @@ std::optional<double> loadOf(const OccupiedHost& host, LoadKind kind,
 // Hosts by their load, and then by their position in the inventory.
 using HostsByLoad = std::set<std::pair<double, size_t>>;
 
+// The open hosts of a place that have one value of a `spread` label.
+struct LabelHosts {
+  size_t number = 0;  // among the values of its pool
+  HostsByLoad listed{};
+};
+
 // The open hosts of one place, by their value of one `spread` label. Services share it, so a search
 // for a target usually ends at the first host of each value.
 struct TargetPool {
   LoadKind kind = LoadKind::kInstances;
-  std::map<std::string, HostsByLoad> by_value{};
-  std::vector<const std::string*> values{};  // by the host's position; null outside the place
+  std::map<std::string, LabelHosts> by_value{};
+  std::vector<const LabelHosts*> values{};  // by the host's position; null outside the place
+
+  const LabelHosts* find(const std::string& value) const {
+    const auto found = by_value.find(value);
+    return found == by_value.end() ? nullptr : &found->second;
+  }
 };
 
 // A value of `spread`, and a crowding there. Instances of one service that agree in both find the
 // same targets, or fewer if their host has a lower load.
-using TargetSearch = std::pair<const std::string*, Crowding>;
+using TargetSearch = std::pair<const LabelHosts*, Crowding>;
 
+// A sweep visits the services in no order, so their counts are compact.
 struct BalancedService {
-  Footprint footprint{};
-  TargetPool* pool = nullptr;
-  std::unique_ptr<HostChooser> chooser{};
-  int round = 0;                        // of its latest move
-  std::vector<TargetSearch> in_vain{};  // in this sweep
+  const ServiceName& name;
+  const Footprint& footprint;
+  const TargetPool& pool;
+  TargetCheck check;
+  std::flat_map<size_t, int> on_host{};  // its instances, by the position of an open host
+  std::vector<int> on_label{};           // and on all hosts, by the number of their value
+  int round = 0;                         // of its latest move
+  std::vector<TargetSearch> in_vain{};   // in this sweep
+
+  int countOn(size_t host) const {
+    const auto found = on_host.find(host);
+    return found == on_host.end() ? 0 : found->second;
+  }
 };
 
 struct BalancedInstance {
-  InstanceId id;
   size_t service = 0;
+  int index = 0;
   int first_round = 0;  // in which it may move again
 };
 
@@ -90,19 +110,27 @@ class Rebalancer {
 
   void add(const MovableService& movable) {
     const Manifest& manifest = *movable.manifest;
-    const Placement placement = occupancy_.placement(manifest.service);
-    for (const auto& [id, host] : placement)
-      if (const auto position = positions_.find(host);
-          position != positions_.end() && !movable.staying.contains(id.index))
-        hosts_[position->second].movable.push_back({id, services_.size()});
     const Footprint& footprint = occupancy_.footprint(manifest.service);
-    const PlaceInput input{.inventory = inventory_,
-                           .manifest = manifest,
-                           .occupancy = occupancy_,
-                           .without_secrets = movable.without_secrets};
-    services_.push_back(
-        {footprint, &poolFor(manifest, loadKindOf(footprint)),
-         std::make_unique<HostChooser>(input, placement, HostChooser::WithoutHosts())});
+    const TargetPool& pool = poolFor(manifest, loadKindOf(footprint));
+    TargetCheck check({.inventory = inventory_,
+                       .manifest = manifest,
+                       .occupancy = occupancy_,
+                       .without_secrets = movable.without_secrets});
+    BalancedService& service =
+        services_.emplace_back(manifest.service, footprint, pool, std::move(check));
+    service.on_label.resize(pool.by_value.size());
+    for (const auto& [id, host] : occupancy_.placement(manifest.service)) {
+      const LabelHosts* value = nullptr;
+      if (const auto found = positions_.find(host); found != positions_.end()) {
+        value = pool.values[found->second];
+        ++service.on_host[found->second];
+        if (!movable.staying.contains(id.index))
+          hosts_[found->second].movable.push_back({services_.size() - 1, id.index});
+      }
+      // An instance on a closed host, or outside the place, counts for its label too.
+      if (value == nullptr) value = pool.find(labelOf(inventory_, host, manifest.place.spread));
+      if (value != nullptr) ++service.on_label[value->number];
+    }
   }
 
   std::vector<RebalanceMove> plan() {
@@ -130,12 +158,13 @@ class Rebalancer {
       const auto position = positions_.find(name);
       if (position == positions_.end()) continue;
       BalancedHost& host = hosts_[position->second];
-      auto& [value, listed] =
-          *pool.by_value.try_emplace(labelOf(inventory_, name, place.spread)).first;
+      LabelHosts& value =
+          pool.by_value.try_emplace(labelOf(inventory_, name, place.spread), pool.by_value.size())
+              .first->second;
       pool.values[position->second] = &value;
       if (const std::optional<double> load = loadOf(*host.occupied, kind)) {
-        listed.emplace(*load, position->second);
-        host.listed_in.emplace_back(kind, &listed);
+        value.listed.emplace(*load, position->second);
+        host.listed_in.emplace_back(kind, &value.listed);
       }
     }
     return pool;
@@ -166,8 +195,8 @@ class Rebalancer {
     const double ceiling = highestTargetLoad(from, kind, own_load);
     for (const auto& [key, pool] : pools_)
       if (pool.kind == kind && pool.values[from] != nullptr)
-        for (const auto& [value, listed] : pool.by_value)
-          if (!listed.empty() && listed.begin()->first < ceiling) return true;
+        for (const auto& [text, value] : pool.by_value)
+          if (!value.listed.empty() && value.listed.begin()->first < ceiling) return true;
     return false;
   }
 
@@ -175,21 +204,16 @@ class Rebalancer {
     const BalancedHost& host = hosts_[from];
     for (size_t i = 0; i < host.movable.size(); ++i) {
       BalancedService& service = services_[host.movable[i].service];
-      if (service.pool->kind != kind) continue;
-      const std::string* value = service.pool->values[from];
+      if (service.pool.kind != kind) continue;
+      const LabelHosts* value = service.pool.values[from];
       if (value == nullptr) continue;  // `apply` moves it into its place
-      service.chooser->consider(host.name);
-      Crowding here = service.chooser->crowdingAt(host.name);
-      --here.on_label;
-      --here.on_host;
+      const Crowding here{service.on_label[value->number] - 1, service.countOn(from) - 1,
+                          service.check.countUnwanted(*host.occupied)};
       const TargetSearch search{value, here};
       if ((aim == Aim::kSpread && here == Crowding()) ||
           std::ranges::contains(service.in_vain, search))
         continue;
-      service.chooser->remove(host.name);
-      const std::optional<size_t> to = findTarget(service, from, here, aim);
-      service.chooser->add(host.name);
-      if (to) {
+      if (const std::optional<size_t> to = findTarget(service, from, here, aim)) {
         move(from, i, *to, aim);
         return true;
       }
@@ -198,25 +222,28 @@ class Rebalancer {
     return false;
   }
 
-  // The chooser does not count the instance that is to move.
-  std::optional<size_t> findTarget(BalancedService& service, size_t from, const Crowding& here,
-                                   Aim aim) {
-    const LoadKind kind = service.pool->kind;
+  // No crowding counts the instance that is to move.
+  std::optional<size_t> findTarget(const BalancedService& service, size_t from,
+                                   const Crowding& here, Aim aim) const {
+    const LoadKind kind = service.pool.kind;
     const double own_load = loadOf(*hosts_[from].occupied, kind).value_or(0);
     const double ceiling = aim == Aim::kLoad ? highestTargetLoad(from, kind, own_load) : HUGE_VAL;
     std::optional<std::tuple<Crowding, double, size_t>> best;
-    for (const auto& [value, listed] : service.pool->by_value) {
-      const Crowding least{.on_label = service.chooser->countOnLabel(value)};
+    for (const auto& [text, value] : service.pool.by_value) {
+      const Crowding least{.on_label = &value == service.pool.values[from]
+                                           ? here.on_label
+                                           : service.on_label[value.number]};
       if (aim == Aim::kSpread ? least >= here : least > here) continue;
-      for (const auto& [load, to] : listed) {
+      for (const auto& [load, to] : value.listed) {
         if (load >= ceiling || (kind == LoadKind::kMemory && load >= 1)) break;
         const BalancedHost& target = hosts_[to];
         const double after = loadOf(*target.occupied, kind, &service.footprint).value_or(0);
-        if (to == from || (aim == Aim::kLoad && after >= own_load) ||
-            !accepts(service, target, after))
+        if (to == from || (aim == Aim::kLoad && after >= own_load)) continue;
+        const Crowding there{least.on_label, service.countOn(to),
+                             service.check.countUnwanted(*target.occupied)};
+        if ((aim == Aim::kSpread ? there >= here : there > here) || !fits(service, target, after) ||
+            !service.check.accepts(target.name, *target.occupied, there.on_host))
           continue;
-        const Crowding there = service.chooser->crowdingAt(target.name);
-        if (aim == Aim::kSpread ? there >= here : there > here) continue;
         if (const std::tuple found(there, after, to); !best || found < *best) best = found;
         if (aim == Aim::kLoad || there == least) break;
       }
@@ -234,13 +261,10 @@ class Rebalancer {
   }
 
   // The occupancy may count more memory for the service than its manifest, as after an edit.
-  static bool accepts(BalancedService& service, const BalancedHost& target, double load_after) {
+  static bool fits(const BalancedService& service, const BalancedHost& target, double load_after) {
     const uint64_t cpu = static_cast<uint64_t>(target.occupied->condition.size.cpus) * 1000;
-    if ((service.pool->kind == LoadKind::kMemory && load_after > 1) ||
-        (cpu > 0 && service.footprint.cpu > cpu))
-      return false;
-    service.chooser->consider(target.name);
-    return !service.chooser->checkHost(target.name) && service.chooser->hasRoom(target.name);
+    return (service.pool.kind != LoadKind::kMemory || load_after <= 1) &&
+           (cpu == 0 || service.footprint.cpu <= cpu);
   }
 
   MoveReason reasonOf(size_t from, LoadKind kind, Aim aim) const {
@@ -255,16 +279,19 @@ class Rebalancer {
     BalancedInstance instance = source.movable[position];
     BalancedService& service = services_[instance.service];
     service.round = std::max({service.round, instance.first_round, target.first_round});
-    const Move step{instance.id, source.name, target.name};
-    moves_.push_back({step, reasonOf(from, service.pool->kind, aim), service.round});
+    const Move step{{service.name, instance.index}, source.name, target.name};
+    moves_.push_back({step, reasonOf(from, service.pool.kind, aim), service.round});
     instance.first_round = service.round + 1;
     source.first_round = std::max(source.first_round, service.round + 1);
     source.movable.erase(source.movable.begin() + static_cast<std::ptrdiff_t>(position));
-    target.movable.push_back(std::move(instance));
+    target.movable.push_back(instance);
     for (const size_t host : {from, to})
       for (const auto& [kind, listed] : hosts_[host].listed_in) listed->erase(entryOf(host, kind));
     occupancy_.move(step);
-    service.chooser->follow(step);
+    --service.on_host[from];
+    ++service.on_host[to];
+    --service.on_label[service.pool.values[from]->number];
+    ++service.on_label[service.pool.values[to]->number];
     for (const size_t host : {from, to})
       for (const auto& [kind, listed] : hosts_[host].listed_in) listed->insert(entryOf(host, kind));
   }

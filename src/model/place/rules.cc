@@ -206,31 +206,19 @@ uint64_t medianOfKnown(std::vector<uint64_t> values) {
 
 }  // namespace
 
-// The rows that apply to one service, and the hosts that they judge.
-struct HostChooser::Table {
-  PlaceApplicant applicant;
-  std::vector<const PlaceRuleRow*> exclusions{};
-  std::vector<const PlaceRuleRow*> rankings{};
-  std::vector<PlaceCandidate> candidates{};
-  std::map<HostName, size_t> positions{};
-  struct OwnCount {
-    int on_host;
-    int* on_label;  // in `by_label`
-  };
-  std::map<HostName, OwnCount> by_host{};  // the instances of the service
-  std::map<std::string, int> by_label{};
-  std::vector<ServiceName> unwanted{};
-
-  // Reads the host's label only once, because that is a search among all hosts.
-  OwnCount& countOf(const PlaceInput& input, const HostName& host) {
-    const auto [found, is_new] = by_host.try_emplace(host, OwnCount{0, nullptr});
-    if (is_new)
-      found->second.on_label =
-          &by_label[labelOf(input.inventory, host, input.manifest.place.spread)];
-    return found->second;
-  }
-
-  void addRows(const PlaceInput& input) {
+// The rows that apply to one service.
+struct PlaceRuleSet {
+  explicit PlaceRuleSet(const PlaceInput& input)
+      : applicant{.service = input.manifest.service,
+                  .inventory = &input.inventory,
+                  .footprint = footprintOf(input.manifest),
+                  .per_host = input.manifest.place.per_host,
+                  .is_deploy = input.is_deploy},
+        unwanted(unwantedNeighbors(input.manifest, input.occupancy)),
+        recorded(input.occupancy.footprint(input.manifest.service)),
+        avoided(input.avoided),
+        without_secrets(input.without_secrets) {
+    applicant.unwanted = unwanted;
     const Place& place = input.manifest.place;
     for (const PlaceRuleRow& row : kRuleRows) {
       if (!isInScope(row.scope, place, applicant)) continue;
@@ -242,22 +230,83 @@ struct HostChooser::Table {
     }
   }
 
+  // The occupancy counts `recorded_count` instances of the service on the host.
+  PlaceCandidate candidate(const HostName& name, const OccupiedHost& host,
+                           int recorded_count) const {
+    PlaceCandidate one{.name = name,
+                       .host = &host,
+                       .is_avoided = avoided.contains(name),
+                       .lacks_secret = without_secrets.contains(name)};
+    one.recorded.add(recorded, recorded_count);
+    return one;
+  }
+
+  // Null if none applies.
+  const PlaceRuleRow* findExclusion(const PlaceCandidate& one) const {
+    for (const PlaceRuleRow* row : exclusions)
+      if (row->score(applicant, one) > 0) return row;
+    return nullptr;
+  }
+
+  bool hasRoom(const PlaceCandidate& one) const {
+    return std::ranges::none_of(rankings, [&](const PlaceRuleRow* row) {
+      return row->effect == PlaceRuleEffect::kLastResort && row->score(applicant, one) > 0;
+    });
+  }
+
+  PlaceApplicant applicant;
+  std::vector<const PlaceRuleRow*> exclusions{};
+  std::vector<const PlaceRuleRow*> rankings{};
+  std::vector<ServiceName> unwanted;
+  const Footprint& recorded;  // what the occupancy counts for one instance
+  std::set<HostName> avoided;
+  std::set<HostName> without_secrets;
+};
+
+TargetCheck::TargetCheck(const PlaceInput& input) : rules_(std::make_unique<PlaceRuleSet>(input)) {}
+TargetCheck::TargetCheck(TargetCheck&&) noexcept = default;
+TargetCheck::~TargetCheck() = default;
+
+bool TargetCheck::accepts(const HostName& name, const OccupiedHost& host, int own) const {
+  PlaceCandidate one = rules_->candidate(name, host, own);
+  one.own = &own;
+  return rules_->findExclusion(one) == nullptr && rules_->hasRoom(one);
+}
+
+int TargetCheck::countUnwanted(const OccupiedHost& host) const {
+  return cctl::countUnwanted(rules_->applicant, host);
+}
+
+// The hosts of the service's place, and its instances.
+struct HostChooser::Table : PlaceRuleSet {
+  using PlaceRuleSet::PlaceRuleSet;
+
+  std::vector<PlaceCandidate> candidates{};
+  std::map<HostName, size_t> positions{};
+  struct OwnCount {
+    int on_host;
+    int* on_label;  // in `by_label`
+  };
+  std::map<HostName, OwnCount> by_host{};  // the instances of the service
+  std::map<std::string, int> by_label{};
+
+  // Reads the host's label only once, because that is a search among all hosts.
+  OwnCount& countOf(const PlaceInput& input, const HostName& host) {
+    const auto [found, is_new] = by_host.try_emplace(host, OwnCount{0, nullptr});
+    if (is_new)
+      found->second.on_label =
+          &by_label[labelOf(input.inventory, host, input.manifest.place.spread)];
+    return found->second;
+  }
+
   void addCandidate(const PlaceInput& input, const HostName& name) {
     if (!positions.try_emplace(name, candidates.size()).second) return;
     const OwnCount& own = countOf(input, name);
-    candidates.push_back({.name = name,
-                          .host = &input.occupancy.host(name),
-                          .own = &own.on_host,
-                          .on_label = own.on_label,
-                          .is_avoided = input.avoided.contains(name),
-                          .lacks_secret = input.without_secrets.contains(name)});
-    readRecorded(input.occupancy, candidates.back());
-  }
-
-  void readRecorded(const Occupancy& occupancy, PlaceCandidate& one) const {
-    one.recorded = {};
-    if (const int count = one.host->countOf(applicant.service); count > 0)
-      one.recorded.add(occupancy.footprint(applicant.service), count);
+    const OccupiedHost& host = input.occupancy.host(name);
+    PlaceCandidate& one =
+        candidates.emplace_back(candidate(name, host, host.countOf(applicant.service)));
+    one.own = &own.on_host;
+    one.on_label = own.on_label;
   }
 
   void findMedians(const Occupancy& occupancy) {
@@ -276,19 +325,6 @@ struct HostChooser::Table {
   const PlaceCandidate* find(const HostName& host) const {
     const auto position = positions.find(host);
     return position == positions.end() ? nullptr : &candidates[position->second];
-  }
-
-  // Null if none applies.
-  const PlaceRuleRow* findExclusion(const PlaceCandidate& one) const {
-    for (const PlaceRuleRow* row : exclusions)
-      if (row->score(applicant, one) > 0) return row;
-    return nullptr;
-  }
-
-  bool hasRoom(const PlaceCandidate& one) const {
-    return std::ranges::none_of(rankings, [&](const PlaceRuleRow* row) {
-      return row->effect == PlaceRuleEffect::kLastResort && row->score(applicant, one) > 0;
-    });
   }
 
   std::string describe(PlaceRule rule, const PlaceCandidate& one) const {
@@ -330,22 +366,11 @@ std::vector<ServiceName> unwantedNeighbors(const Manifest& manifest, const Occup
 }
 
 HostChooser::HostChooser(PlaceInput input, const Placement& own)
-    : HostChooser(std::move(input), own, WithoutHosts()) {
-  for (const HostName& name : eligibleHosts(input_.inventory, input_.manifest)) consider(name);
-  if (table_->applicant.footprint.hasLimit()) table_->findMedians(input_.occupancy);
-}
-
-HostChooser::HostChooser(PlaceInput input, const Placement& own, WithoutHosts)
-    : input_(std::move(input)),
-      table_(std::make_unique<Table>(Table{{.service = input_.manifest.service,
-                                            .inventory = &input_.inventory,
-                                            .footprint = footprintOf(input_.manifest),
-                                            .per_host = input_.manifest.place.per_host,
-                                            .is_deploy = input_.is_deploy}})) {
-  table_->unwanted = unwantedNeighbors(input_.manifest, input_.occupancy);
-  table_->applicant.unwanted = table_->unwanted;
-  table_->addRows(input_);
+    : input_(std::move(input)), table_(std::make_unique<Table>(input_)) {
   for (const Placed& one : own) add(one.host);
+  for (const HostName& name : eligibleHosts(input_.inventory, input_.manifest))
+    table_->addCandidate(input_, name);
+  if (table_->applicant.footprint.hasLimit()) table_->findMedians(input_.occupancy);
 }
 
 HostChooser::~HostChooser() = default;
@@ -354,16 +379,6 @@ void HostChooser::count(const HostName& host, int change) {
   Table::OwnCount& own = table_->countOf(input_, host);
   own.on_host += change;
   *own.on_label += change;
-}
-
-void HostChooser::consider(const HostName& host) { table_->addCandidate(input_, host); }
-
-void HostChooser::follow(const Move& move) {
-  remove(move.from);
-  add(move.to);
-  for (const HostName* host : {&move.from, &move.to})
-    if (const auto position = table_->positions.find(*host); position != table_->positions.end())
-      table_->readRecorded(input_.occupancy, table_->candidates[position->second]);
 }
 
 std::optional<HostChoice> HostChooser::chooseHost(const InstanceId& id) const {
@@ -431,14 +446,11 @@ Crowding HostChooser::crowdingAt(const HostName& host) const {
   if (const PlaceCandidate* one = table_->find(host))
     return {*one->on_label, *one->own, countUnwanted(table_->applicant, *one->host)};
   const auto own = table_->by_host.find(host);
-  return {countOnLabel(labelOf(input_.inventory, host, input_.manifest.place.spread)),
+  const auto label =
+      table_->by_label.find(labelOf(input_.inventory, host, input_.manifest.place.spread));
+  return {label != table_->by_label.end() ? label->second : 0,
           own != table_->by_host.end() ? own->second.on_host : 0,
           countUnwanted(table_->applicant, input_.occupancy.host(host))};
-}
-
-int HostChooser::countOnLabel(const std::string& value) const {
-  const auto label = table_->by_label.find(value);
-  return label != table_->by_label.end() ? label->second : 0;
 }
 
 std::string HostChooser::explainExclusion(const HostName& host) const {

@@ -106,16 +106,32 @@ struct Crowding {
 // The services that this one is to be apart from, by its own manifest or by theirs.
 std::vector<ServiceName> unwantedNeighbors(const Manifest& manifest, const Occupancy& occupancy);
 
+struct PlaceRuleSet;
+
+// Applies rules 2 to 12 to single hosts, for one more instance of a service whose instances the
+// occupancy has. It keeps nothing for each host, so it suits a plan for all services at once. The
+// inventory and the occupancy must outlive it.
+class TargetCheck {
+ public:
+  explicit TargetCheck(const PlaceInput& input);
+  TargetCheck(TargetCheck&&) noexcept;
+  ~TargetCheck();
+
+  // Whether no rule excludes the host, and it has room. It has `own` instances of the service.
+  bool accepts(const HostName& name, const OccupiedHost& host, int own) const;
+  // The measure of rule 15.
+  int countUnwanted(const OccupiedHost& host) const;
+
+ private:
+  std::unique_ptr<const PlaceRuleSet> rules_;
+};
+
 // Applies the rules to one instance after another. The input's references must outlive it. It sees
 // later changes of the occupancy, except those to its own service and to hosts that were unknown.
 class HostChooser {
  public:
   // `own` has the instances of the service that stay where they are.
   HostChooser(PlaceInput input, const Placement& own);
-  // It knows only the hosts that consider() names, so its cost does not grow with the cluster.
-  // chooseHost() is not for such a chooser.
-  struct WithoutHosts {};
-  HostChooser(PlaceInput input, const Placement& own, WithoutHosts);
   HostChooser(const HostChooser&) = delete;
   HostChooser& operator=(const HostChooser&) = delete;
   ~HostChooser();
@@ -123,10 +139,6 @@ class HostChooser {
   // One instance of the service more, or fewer, on the host.
   void add(const HostName& host) { count(host, 1); }
   void remove(const HostName& host) { count(host, -1); }
-  // The host must be in the service's place.
-  void consider(const HostName& host);
-  // Call it after the same move in the occupancy.
-  void follow(const Move& move);
 
   // The best host for one more instance; nullopt if all are excluded.
   std::optional<HostChoice> chooseHost(const InstanceId& id) const;
@@ -142,8 +154,6 @@ class HostChooser {
   // How many hosts have room and are not excluded. It stops counting at `enough`.
   int countRoomyHosts(int enough) const;
   Crowding crowdingAt(const HostName& host) const;
-  // The instances of the service on hosts with this value of its `spread` label.
-  int countOnLabel(const std::string& value) const;
 
   // Why checkHost() refuses: "port 80 is taken by web".
   std::string explainExclusion(const HostName& host) const;
