@@ -24,11 +24,24 @@ bool mayFeed(const ChainHost& sender, const ChainHost& receiver) {
          (!sender.zone.empty() && sender.zone == receiver.zone);
 }
 
+}  // namespace
+
 uint64_t bytesPerSecond(uint64_t bytes, Millis time) {
   return bytes * 1'000 / static_cast<uint64_t>(std::max(time, Millis(1)).count());
 }
 
-}  // namespace
+uint64_t testDirectRate(uint64_t pack_size, uint64_t upload_rate,
+                        const std::function<std::optional<Millis>(uint64_t)>& send) {
+  constexpr uint64_t kTestUnit = 64U << 10U;
+  const auto rateOf = [&](uint64_t bytes) {
+    const std::optional<Millis> took = send(bytes);
+    return took ? bytesPerSecond(bytes, *took) : 0;
+  };
+  // About a hundredth of the pack, because the test takes the link from the upload.
+  const uint64_t bytes = kTestUnit * std::clamp<uint64_t>(pack_size / 100 / kTestUnit, 1, 4);
+  const uint64_t rate = rateOf(bytes);
+  return rate > 2 * upload_rate ? rateOf(4 * bytes) : rate;
+}
 
 // An upload to the sender's own host is free. After a seed, that host has sent a copy already.
 std::vector<size_t> orderChain(const std::vector<ChainHost>& hosts) {

@@ -20,6 +20,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <string>
 #include <vector>
@@ -50,6 +51,13 @@ struct ChainFacts {
   bool is_broken = false;
   uint64_t direct_rate = 0;  // of a test from the sender to it, in bytes per second; 0: untested
 };
+
+// Measures ChainFacts::direct_rate with `send`, which returns how long so many bytes took. A shaped
+// link passes a short burst at full speed, so a rate far above the upload's gets a longer test.
+uint64_t testDirectRate(uint64_t pack_size, uint64_t upload_rate,
+                        const std::function<std::optional<Millis>(uint64_t)>& send);
+
+uint64_t bytesPerSecond(uint64_t bytes, Millis time);
 
 struct ChainMove {
   enum class Kind {

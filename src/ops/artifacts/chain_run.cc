@@ -229,18 +229,23 @@ class ChainRun {
   void testSecondLink() {
     constexpr Millis kTestAfter{2'000};
     constexpr uint64_t kSmallestTestedPack = 4U << 20U;
-    constexpr uint64_t kTestUnit = 64U << 10U;
-    // About a hundredth of the pack, because the test takes the link from the upload.
-    const uint64_t bytes = kTestUnit * std::clamp<uint64_t>(serve_.size / 100 / kTestUnit, 1, 4);
     if (first_ != 0 || serve_.rate != 0 || serve_.size < kSmallestTestedPack ||
         !operation_.runtime().sleep(kTestAfter, &listeners_))
       return;
-    if (const Lock lock(mutex_); states_[0].facts.offset > serve_.size / 8) return;
-    const Timer timer(operation_.runtime());
-    if (!measureLink(*members_[1].host, bytes, &listeners_)) return;
-    const auto took = static_cast<uint64_t>(timer.elapsed().count()) + 1;
-    const Lock lock(mutex_);
-    states_[1].facts.direct_rate = bytes * 1'000 / took;
+    Lock lock(mutex_);
+    if (states_[0].facts.offset > serve_.size / 8) return;
+    const uint64_t uploaded =
+        states_[0].facts.offset - std::min(states_[0].facts.offset, states_[0].first_offset);
+    lock.unlock();
+    const uint64_t rate = testDirectRate(serve_.size, bytesPerSecond(uploaded, kTestAfter),
+                                         [&](uint64_t bytes) -> std::optional<Millis> {
+                                           const Timer timer(operation_.runtime());
+                                           if (!measureLink(*members_[1].host, bytes, &listeners_))
+                                             return std::nullopt;
+                                           return timer.elapsed();
+                                         });
+    lock.lock();
+    states_[1].facts.direct_rate = rate;
   }
 
   void direct() {

@@ -175,6 +175,22 @@ TEST_CASE("chain: a long chain needs few reports, and still passes a host that d
     }
 }
 
+TEST_CASE("chain: a burst through the sender's slow link does not pass for a fast link") {
+  constexpr uint64_t kUploadRate = 300'000;
+  uint64_t spent = 0;
+  const auto test = [&](uint64_t link_rate, uint64_t burst) {
+    spent = 0;
+    return testDirectRate(10'000'000, kUploadRate, [&](uint64_t bytes) {
+      spent += bytes;
+      return Millis((bytes - burst) * 1'000 / link_rate);
+    });
+  };
+  CHECK(test(kUploadRate, 50'000) < kUploadRate * 3 / 2);
+  CHECK(test(10 * kUploadRate, 0) > 9 * kUploadRate);
+  CHECK(test(kUploadRate, 0) < kUploadRate * 3 / 2);
+  CHECK(spent < 100'000);
+}
+
 TEST_CASE("chain: a host stays if its hop works between two failures") {
   for (size_t unlucky = 1; unlucky < 8; ++unlucky) {
     INFO("host ", unlucky);
