@@ -8,6 +8,7 @@
 #include "shim/host.h"
 #include "shim/os/connections.h"
 #include "shim/supervise/check_log.h"
+#include "shim/supervise/supervisor.h"
 
 namespace cctl::shim {
 namespace {

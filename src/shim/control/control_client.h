@@ -1,6 +1,7 @@
 // One request to a shim on this host, for the shim's own subcommands.
 #pragma once
 
+#include <functional>
 #include <string>
 
 #include "base/cancel.h"
