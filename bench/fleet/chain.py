@@ -107,6 +107,15 @@ class Shaped:
                 **{host: int(Path(self.bed.live_root(host), counter.format("eth0")).read_text())
                    for host in self.numbers}}
 
+    def idle_rate(self) -> float:
+        """The bytes per second that this machine sends in the quietest of three samples."""
+        def sample(seconds: float = 5) -> float:
+            before = self.sent()[0]
+            time.sleep(seconds)
+            return (self.sent()[0] - before) / seconds
+
+        return min(sample() for _ in range(3))
+
     def watch(self, service: str, command: Command, failing: int = 0, **environment: str) -> Push:
         """With a `failing` host, it interrupts the command once all others have the release."""
         places = {host: Path(self.bed.live_root(host), "opt/clusterctl/services", service, "1")
@@ -225,7 +234,10 @@ def into_zones(fleet: Shaped) -> Figure:
 
 
 def with_token(fleet: Shaped) -> list[Figure]:
-    """The master runs on this machine, so only its own uploads are shaped."""
+    """The master runs on this machine, so only its own uploads are shaped.
+
+    Its heartbeats and registry reads go on without any release, so their idle rate is taken off its bytes.
+    """
     hosts = fleet.hosts
     sources = {name: fleet.new_source(is_image) for name, is_image in [("a directory", False), ("an image", True)]}
     alone, source = fleet.new_source()
@@ -247,10 +259,15 @@ def with_token(fleet: Shaped) -> list[Figure]:
             wait_for(lambda: "log in at" in log.read_text(), 120, "the master's start", step=0.2)
             one = max(deploy(alone, source).seconds.values())
             for name, (service, source) in sources.items():
+                idle = fleet.idle_rate()
                 push = deploy(service, source)
+                whole = push.sent[0]
+                push.sent[0] -= int(idle * push.wall)
                 rows += [Figure(f"with a token, {name}", "s", max(push.seconds.values()), one,
                                 notes=["until the last host has it; the floor is the first two copies"]),
                          busiest(fleet, f"with a token, {name}", service, push)]
+                rows[-1].notes.append(f"with the idle master's {idle / 1000:.1f} KB/s, this machine sends "
+                                      f"{whole / fleet.pack_size(service):.2f} x the pack")
         finally:
             master.terminate()
     return rows
