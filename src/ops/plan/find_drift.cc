@@ -165,7 +165,7 @@ void checkSpec(const Facts& facts, const Placed& placed, const InstanceStatus& s
                                               {factsOf(facts.snapshot).application(), {}},
                                               {{"version", status.version}}));
   }
-  outdated.repaired = fmt::format("{} replaced: {} had missed the rollout of {}", placed.instance,
+  outdated.repaired = fmt::format("{} updated: {} had missed the rollout of {}", placed.instance,
                                   placed.host, desired.version);
 }
 

@@ -40,7 +40,7 @@ void noteTroubles(const InstanceId& id, const protocol::InstanceStatus& status, 
                   ServiceState& state) {
   if (status.failing_check || status.hasLapsed()) state.lapsed.insert(id);
   const bool has_crashed =
-      status.restarts > 0 && !(status.last_exit && status.last_exit->isRoutine());
+      status.restarts > 0 && status.crashes && !(status.last_exit && status.last_exit->isRoutine());
   if (has_crashed && now - status.since < protocol::CrashSeries::kStableAfter)
     state.crashed.insert(id);
   if (isFailing(status) || (has_crashed && now - status.since < kFirstBatchWatch))

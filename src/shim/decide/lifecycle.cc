@@ -91,6 +91,8 @@ class LifecycleStep {
     killUnsaved(spec_.stateful, "killed on request, before it had exited");
   }
 
+  void handle(const on::Signaled& sent) { attempt_.operator_signal = sent.signal; }
+
   void handle(const on::Deadline&) {
     if (!std::exchange(state_.deadline, std::nullopt)) return;
     if (is(Phase::kPreStart))
@@ -543,13 +545,21 @@ class LifecycleStep {
     ++record_.restarts;
     if (attempt_.exited && state_.last_exit->uptime >= protocol::CrashSeries::kStableAfter)
       record_.crashes = 0;
-    if (!ending.clean && record_.crashes++ == 0) record_.crashing_since = in_.wall;
+    if (!ending.clean && !hasEndedByOperator() && record_.crashes++ == 0)
+      record_.crashing_since = in_.wall;
     if (*delay > Millis(0))
       journal(EventKind::kBackoff,
               fmt::format("{}restart in {}", ending.journaled ? "" : attempt_.problem + "; ",
                           humanDuration(*delay)));
     backOff(*delay);
     if (*delay == Millis(0)) retry();  // in this turn of the loop
+  }
+
+  // A shell or a JVM reports the signal in its exit status.
+  bool hasEndedByOperator() const {
+    const int sent = attempt_.operator_signal;
+    return sent != 0 && attempt_.exited &&
+           (state_.last_exit->signal == sent || state_.last_exit->exit_status == 128 + sent);
   }
 
   // A start that is refused with a journal entry, as for an altered release, needs an operator.

@@ -44,6 +44,7 @@ struct StartAttempt {
   protocol::StopCause stop_cause = protocol::StopCause::kOther;
   std::vector<std::string> taken_ports;
   SteadyTime ready_at{};
+  int operator_signal = 0;         // the latest that an operator has sent
   bool may_have_notified = false;  // READY=1 may have been sent while no shim listened
   bool is_late = false;            // the start timeout has passed, and it may go on starting
   bool is_extended = false;        // the program has asked for more time

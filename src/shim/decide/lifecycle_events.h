@@ -47,6 +47,10 @@ struct Stop {
 };
 // Ends the wait of a stop that is in progress.
 struct Kill {};
+// An operator has sent the process this signal.
+struct Signaled {
+  int signal;
+};
 struct RunJob {
   WallTime at;
   std::vector<std::string> arguments{};
@@ -144,12 +148,12 @@ struct DependenciesSettled {};
 }  // namespace on
 
 using LifecycleEvent =
-    std::variant<on::Start, on::Restart, on::Stop, on::Kill, on::RunJob, on::EndRun, on::Deadline,
-                 on::Note, on::Prepared, on::StartFailed, on::ReleaseAltered, on::Spawned,
-                 on::MainChanged, on::MainEnded, on::Exited, on::Healthy, on::Unhealthy,
-                 on::NotReady, on::MemoryExceeded, on::StatusText, on::ExtendTimeout, on::MainNamed,
-                 on::Adopted, on::MissedExit, on::EarlierExit, on::Unrecorded, on::Resume,
-                 on::DependenciesSettled>;
+    std::variant<on::Start, on::Restart, on::Stop, on::Kill, on::Signaled, on::RunJob, on::EndRun,
+                 on::Deadline, on::Note, on::Prepared, on::StartFailed, on::ReleaseAltered,
+                 on::Spawned, on::MainChanged, on::MainEnded, on::Exited, on::Healthy,
+                 on::Unhealthy, on::NotReady, on::MemoryExceeded, on::StatusText, on::ExtendTimeout,
+                 on::MainNamed, on::Adopted, on::MissedExit, on::EarlierExit, on::Unrecorded,
+                 on::Resume, on::DependenciesSettled>;
 
 namespace act {
 

@@ -393,7 +393,7 @@ void Supervisor::signal(const protocol::SignalRequest& request, Done<protocol::E
   if (request.signal < 1 || request.signal > 64)
     return done(fail(Code::kBadInput, "{} is not a signal", request.signal));
   const GenerationId id{request.instance, (*instance)->current};
-  const Generation* target = generations_->find(id);
+  Generation* target = generations_->find(id);
   if (request.reload && target && (target->runsProgram() || target->spec().schedule)) {
     if (renderings_->deferWhileBusy(id, [=, this] { signal(request, done); })) return;
     journalRequest(storage_, id, request.caller, "reload");
@@ -413,6 +413,7 @@ void Supervisor::signal(const protocol::SignalRequest& request, Done<protocol::E
   else if (!runs || !target->tree().signalMain(request.signal))
     return done(fail(Code::kFailed, "{} does not run", instanceName(id.ref)));
   journalRequest(storage_, id, request.caller, fmt::format("signal {}", request.signal));
+  target->post(on::Signaled{request.signal});
   done(protocol::Empty{});
 }
 

@@ -35,7 +35,7 @@ class Reader(SharedCluster):
         done = subprocess.run(["bash", "-e", "-o", "pipefail", "-c", script], cwd=self.work, env=self.environment,
                               capture_output=True, text=True, timeout=180, stdin=subprocess.DEVNULL)
         self.assertEqual(done.returncode, 0, f"{script}\n{done.stdout}\n{done.stderr}")
-        self.assertNotIn("warning:", done.stderr, script)
+        self.assertNotRegex(done.stderr, "warning:|was failing before", script)
         return done.stdout
 
     def query(self, arguments):

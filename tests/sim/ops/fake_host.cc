@@ -736,6 +736,8 @@ std::vector<InstanceStatus> FakeHost::statuses(const std::string& service) const
       status.since = generation.since;
       status.ports = generation.ports;
       status.restarts = hides_restarts ? 0 : generation.restarts;
+      if (const auto& life = generation.life; life && life->record.crashes > 0 && !hides_restarts)
+        status.crashes = {life->record.crashes, life->record.crashing_since};
       if (generation.last_exit) status.last_exit = *generation.last_exit;
       if (generation.pid == 0 && !stopped) status.note = generation.problem;
       if (current && stopped && instance.held) status.note = "stopped by " + instance.held_by;

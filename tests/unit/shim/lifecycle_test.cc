@@ -72,6 +72,7 @@ std::vector<LifecycleEvent> everyLifecycleEvent() {
           on::Stop{},
           on::Stop{.until_next_shim = true},
           on::Kill{},
+          on::Signaled{9},
           on::RunJob{},
           on::Deadline{},
           on::Note{protocol::EventKind::kStart, "note"},
@@ -167,6 +168,24 @@ TEST_CASE("lifecycle: in every phase, each request gets one answer and each wait
   }
   CHECK(visited.size() ==
         (static_cast<size_t>(Phase::kFailed) + 1) * std::variant_size_v<LifecycleEvent>);
+}
+
+TEST_CASE("lifecycle: an end by an operator's signal is a restart, and no crash") {
+  protocol::GenerationSpec spec;
+  spec.restart.when = protocol::RestartWhen::kAlways;
+  const auto has_crashed = [&](int sent, const ProcessExit& exit) {
+    Stepper one(spec);
+    one.sendAll({on::Start{}, on::Prepared{}, on::Spawned{kSomeProcess}, on::Healthy{},
+                 on::Signaled{sent}, on::MainEnded{}, on::Exited{exit}});
+    CHECK(one.status().restarts == 1);
+    return one.status().crashes.has_value();
+  };
+  ProcessExit killed;
+  killed.report.signal = 9;
+  CHECK_FALSE(has_crashed(9, killed));
+  CHECK_FALSE(has_crashed(15, exitWith(143)));
+  CHECK(has_crashed(1, killed));
+  CHECK(has_crashed(1, exitWith(1)));
 }
 
 TEST_CASE("lifecycle: after a start timeout, only a retry of the shim's own waits for a turn") {

@@ -2,6 +2,8 @@
 
 #include <doctest/doctest.h>
 
+#include <algorithm>
+
 #include "ops/plan/repair_plan.h"
 
 namespace cctl::ops {
@@ -200,6 +202,11 @@ TEST_CASE("differences: another spec is replaced only if the registry knows it a
   snapshot.desired.good = {{"0", "old", {}}};
   CHECK(verdictOn(snapshot, Wrong::kOutdated) == "repair");
   CHECK(statesAfterRepair(snapshot) == "ur");
+  // The repair may be an update in place, so it must not speak of a replacement.
+  const Manifest manifest;
+  const auto found = findDifferences(snapshot, &manifest);
+  CHECK(std::ranges::find(found, Wrong::kOutdated, &Drift::kind)
+            ->repaired.starts_with("web/0 updated"));
   statusOn(snapshot, 1).state = protocol::InstanceState::kBackoff;
   CHECK(statesAfterRepair(snapshot) == "ru");
 }
