@@ -70,6 +70,14 @@ struct ShimClient::Waiter {
     (void)::eventfd_read(event.get(), &drained);  // nothing to read is fine: the poll will wait
     return std::nullopt;
   }
+  // The shim's error, if that is the reply and has not been taken yet.
+  Result<void> checkNotRefused() {
+    const std::lock_guard lock(mutex);
+    if (frames.empty() || frames.back().kind != FrameKind::kReply) return {};
+    const auto reply = protocol::decodeReply<protocol::Empty>(frames.back().payload);
+    if (!reply) return fail(reply.error().context(client.host_));
+    return {};
+  }
   void signal() { (void)::eventfd_write(event.get(), 1); }
 
   ShimClient& client;
@@ -273,7 +281,9 @@ Result<std::string> ShimClient::exchange(const std::string& payload, Deadline de
       }
       if (!*frame) return fail(frame->error());
       if ((*frame)->kind == FrameKind::kReply) return std::move((*frame)->payload);
-      if (on_item) CCTL_CHECK(on_item(**frame, upload));
+      const Result<void> taken = on_item ? on_item(**frame, upload) : Result<void>();
+      if (!taken && taken.error().code == Code::kFailed) CCTL_CHECK(waiter->checkNotRefused());
+      CCTL_CHECK(taken);
       // Without a receiver, an item is a heartbeat: the shim is still working on a start or stop.
       if (!on_item && deadline.time() < Deadline::in(kAfterHeartbeat).time())
         deadline = Deadline::in(kAfterHeartbeat);
@@ -307,8 +317,18 @@ Result<void> ShimClient::Upload::resume() {
   return data("+");
 }
 
+// A shim drops the data of a request that has failed, as on a full disk, so the rest is not sent.
 Result<void> ShimClient::Upload::data(std::string_view bytes) {
+  std::shared_ptr<Waiter> waiter;
+  {
+    const std::lock_guard lock(client_.mutex_);
+    if (const auto found = client_.waiters_.find(id_); found != client_.waiters_.end())
+      waiter = found->second;
+  }
   while (!bytes.empty()) {
+    // Not the shim's own code, which a caller that relays data would take for its source's.
+    if (waiter && !waiter->checkNotRefused())
+      return fail(Code::kFailed, "{}: the upload was refused", client_.host_);
     const std::string_view part = bytes.substr(0, 64 * 1024);
     CCTL_CHECK(
         client_.send(protocol::encodeFrame(FrameKind::kData, id_, part), deadline_, cancel_));

@@ -101,6 +101,25 @@ TEST_CASE("the shim's error comes back with its code and the host in front") {
   CHECK(reply.error().message == "host1: disk full");
 }
 
+TEST_CASE("an upload ends as soon as the shim has refused it") {
+  int data_frames = 0;
+  auto client = clientOf([&](FakeStream& stream, const Frame& frame) {
+    if (frame.kind == FrameKind::kRequest) stream.say(FrameKind::kItem, frame.id, "{}");
+    if (frame.kind == FrameKind::kData && ++data_frames == 2)
+      stream.say(FrameKind::kReply, frame.id, protocol::encodeError({Code::kNoSpace, "disk full"}));
+  });
+  const auto reply = client->call<protocol::NamesReply>(
+      protocol::NamesRequest{}, Deadline::never(), nullptr,
+      [](const Frame&, ShimClient::Upload& upload) {
+        const Result<void> sent = upload.data(std::string(1 << 20, 'x'));
+        CHECK(sent.error().code == Code::kFailed);
+        return sent;
+      });
+  CHECK(data_frames == 2);
+  CHECK(reply.error().code == Code::kNoSpace);
+  CHECK(reply.error().message == "host1: disk full");
+}
+
 TEST_CASE("a lost link ends what is under way and refuses what follows") {
   auto client = clientOf([](FakeStream& stream, const Frame&) { stream.end(); });
   CHECK(namesOf(*client).error().code == Code::kUnreachable);
