@@ -6,7 +6,7 @@
 
 namespace cctl::protocol {
 
-Millis chainReportPeriod(Millis age) { return std::clamp(age / 20, Millis(200), Millis(1'000)); }
+Millis chainReportPeriod(Millis age) { return std::clamp(age / 15, Millis(200), Millis(1'500)); }
 
 CCTL_DESCRIBE(ChainServeRequest) {
   v("service", m.service), v("id", m.id), v("size", m.size), v("sha256", m.sha256);

@@ -37,7 +37,7 @@ struct ChainReport {
   bool is_fatal = false;  // the problem is the host's own, and ends the request
 };
 
-// From 200 ms in a new chain to a second in one of 20 s or more. The sender must acknowledge each
+// From 200 ms in a new chain to 1.5 s in a long one. The sender must acknowledge each
 // report of each host, and a chain that lasts long has a slow link or can afford later repairs.
 Millis chainReportPeriod(Millis age);
 

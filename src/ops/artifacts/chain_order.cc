@@ -10,13 +10,10 @@
 namespace cctl::ops {
 namespace {
 
-// These count the periods in which hosts report.
-constexpr int kChainSilence = 5;
-// Passing the first host costs another upload. A host that returns sooner also keeps its place.
-constexpr int kChainLongSilence = 15;
-constexpr int kHopWindow = 5;
-constexpr int kHopStall = 15;
-
+// Added to the patience for the first host, because passing it costs another upload, and for a hop
+// that stalls. A host that returns within that time also keeps its place.
+constexpr Millis kMorePatience{2'000};
+constexpr uint64_t kFasterLinkFactor = 3;
 constexpr Millis kLeastTimeToConnect{500};
 
 bool mayFeed(const ChainHost& sender, const ChainHost& receiver) {
@@ -39,8 +36,7 @@ uint64_t testDirectRate(uint64_t pack_size, uint64_t upload_rate,
   };
   // About a hundredth of the pack, because the test takes the link from the upload.
   const uint64_t bytes = kTestUnit * std::clamp<uint64_t>(pack_size / 100 / kTestUnit, 1, 4);
-  const uint64_t rate = rateOf(bytes);
-  return rate > 2 * upload_rate ? rateOf(4 * bytes) : rate;
+  return rateOf(bytes) > kFasterLinkFactor * upload_rate ? rateOf(4 * bytes) : 0;
 }
 
 // An upload to the sender's own host is free. After a seed, that host has sent a copy already.
@@ -83,8 +79,9 @@ std::vector<ChainMove> ChainDirector::step(Millis now, const std::vector<ChainFa
 // Silence counts only while other hosts are heard. Otherwise the sender's own link or CPU is at
 // fault.
 void ChainDirector::takeFacts(Millis now, const std::vector<ChainFacts>& facts) {
-  period_ = protocol::chainReportPeriod(now);
-  const Millis passed = now - last_report_ > period_ * 3 / 2 ? Millis(0) : now - now_;
+  const Millis period = protocol::chainReportPeriod(now);
+  patience_ = std::max(Millis(1'000), 3 * period);
+  const Millis passed = now - last_report_ > period * 3 / 2 ? Millis(0) : now - now_;
   now_ = now;
   for (size_t i = 0; i < members_.size(); ++i) {
     Member& member = members_[i];
@@ -113,12 +110,12 @@ void ChainDirector::updateOrder(size_t index, bool has_reported) {
     std::erase(order_, index);
     if (member.supply == Supply::kChain) setSupply(index, Supply::kLeft, "it cannot take part");
   } else if (is_in_order && !has_reported) {
-    const int periods = order_.front() == index ? kChainLongSilence : kChainSilence;
-    if (member.silent_for < periods * period_) return;
+    if (member.silent_for < patience_ + (order_.front() == index ? kMorePatience : Millis(0)))
+      return;
     std::erase(order_, index);
     member.source.reset();
   } else if (!is_in_order && has_reported) {
-    if (member.silent_for >= kChainLongSilence * period_ || member.demerit != Demerit::kNone)
+    if (member.silent_for >= patience_ + kMorePatience || member.demerit != Demerit::kNone)
       return demote(index, Demerit::kLate);
     const auto is_behind = [&](size_t other) {
       return other > index || members_[other].demerit != Demerit::kNone;
@@ -141,14 +138,15 @@ void ChainDirector::checkHop(size_t index) {
   if (!is_current || lag == 0 || offset != member.progress.offset) member.progress = {now_, offset};
   if (!isConnected(member)) member.window = {now_, offset};
 
-  if (is_current && (member.facts.is_broken || now_ - member.progress.time >= kHopStall * period_))
+  if (is_current &&
+      (member.facts.is_broken || now_ - member.progress.time >= patience_ + kMorePatience))
     return repairHop(index, /*is_slow=*/false);
   if (has_upload_ended_ && !member.has_connected && now_ - member.asked_at >= kLeastTimeToConnect)
     member.fallback = "it has not reached another host";
   if (source.supply == Supply::kUpload && source.demerit == Demerit::kNone && !has_upload_ended_ &&
-      member.facts.direct_rate > 3 * lead_rate_ && index == 1)
+      member.facts.direct_rate > kFasterLinkFactor * lead_rate_ && index == 1)
     return demote(*member.source, Demerit::kAtFault);
-  if (now_ - member.window.time < kHopWindow * period_) return;
+  if (now_ - member.window.time < patience_) return;
   const Mark from = std::exchange(member.window, {now_, offset});
   // A hop also breaks when its sender fills up or dies, so only failures in a row count.
   if (offset > from.offset) member.failures = 0;

@@ -6,7 +6,7 @@
 // | Observation                                     | Repair                               |
 // | ----------------------------------------------- | ------------------------------------ |
 // | A host is full, or has no listener              | It leaves.                           |
-// | It misses five reports                          | It is passed until it reports again. |
+// | It misses three reports, and at least a second  | It is passed until it reports again. |
 // | A hop breaks, stalls or is slow                 | The receiver moves to the end.       |
 // | The same sender's next hop is bad too           | The sender moves to the end.         |
 // | A hop between zones is bad                      | The receiver falls back.             |
@@ -54,6 +54,7 @@ struct ChainFacts {
 
 // Measures ChainFacts::direct_rate with `send`, which returns how long so many bytes took. A shaped
 // link passes a short burst at full speed, so a rate far above the upload's gets a longer test.
+// 0 if the first test shows no such rate.
 uint64_t testDirectRate(uint64_t pack_size, uint64_t upload_rate,
                         const std::function<std::optional<Millis>(uint64_t)>& send);
 
@@ -130,7 +131,7 @@ class ChainDirector {
   uint64_t size_;
   bool has_leader_;
   Millis now_{0};
-  Millis period_{0};  // of the hosts' reports
+  Millis patience_{0};  // for a silent host, and the time over which a hop's rate is measured
   Millis last_report_{0};
   uint64_t lead_rate_ = 0;  // the best average of any host, in bytes per second
   bool has_upload_ended_ = false;

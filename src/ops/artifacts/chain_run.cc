@@ -227,24 +227,27 @@ class ChainRun {
   // A slow upload may be due to the sender's link or to the first host's. Only a test to another
   // host tells which.
   void testSecondLink() {
-    constexpr Millis kTestAfter{2'000};
+    constexpr Millis kSample{1'000};
     constexpr uint64_t kSmallestTestedPack = 4U << 20U;
-    if (first_ != 0 || serve_.rate != 0 || serve_.size < kSmallestTestedPack ||
-        !operation_.runtime().sleep(kTestAfter, &listeners_))
-      return;
-    Lock lock(mutex_);
-    if (states_[0].facts.offset > serve_.size / 8) return;
-    const uint64_t uploaded =
-        states_[0].facts.offset - std::min(states_[0].facts.offset, states_[0].first_offset);
-    lock.unlock();
-    const uint64_t rate = testDirectRate(serve_.size, bytesPerSecond(uploaded, kTestAfter),
-                                         [&](uint64_t bytes) -> std::optional<Millis> {
-                                           const Timer timer(operation_.runtime());
-                                           if (!measureLink(*members_[1].host, bytes, &listeners_))
-                                             return std::nullopt;
-                                           return timer.elapsed();
-                                         });
-    lock.lock();
+    const auto offsetAfter = [this](Millis time) -> std::optional<uint64_t> {
+      if (!operation_.runtime().sleep(time, &listeners_)) return std::nullopt;
+      const Lock lock(mutex_);
+      return states_[0].facts.offset;
+    };
+    if (first_ != 0 || serve_.rate != 0 || serve_.size < kSmallestTestedPack) return;
+    // The upload's first second would understate its rate.
+    const std::optional<uint64_t> before = offsetAfter(kSample);
+    const std::optional<uint64_t> offset = offsetAfter(kSample);
+    if (!before || !offset || *offset > serve_.size / 8) return;
+    const uint64_t rate =
+        testDirectRate(serve_.size, bytesPerSecond(*offset - std::min(*before, *offset), kSample),
+                       [&](uint64_t bytes) -> std::optional<Millis> {
+                         const Timer timer(operation_.runtime());
+                         if (!measureLink(*members_[1].host, bytes, &listeners_))
+                           return std::nullopt;
+                         return timer.elapsed();
+                       });
+    const Lock lock(mutex_);
     states_[1].facts.direct_rate = rate;
   }
 

@@ -164,12 +164,12 @@ TEST_CASE("chain: one bad host, in any place, does not hold up the others") {
 
 TEST_CASE("chain: a long chain needs few reports, and still passes a host that dies late") {
   for (const ChainFault fault : {ChainFault::kNone, ChainFault::kDead, ChainFault::kPauses})
-    for (size_t bad = 1; bad < 8; ++bad) {
+    for (size_t bad = 0; bad < 8; ++bad) {
       INFO("fault ", static_cast<int>(fault), " of host ", bad);
       ChainModel model(hostsInZones(8, 1));
       model.nodes[bad] = {.fault = fault, .since = Millis(22'000)};
       model.run();
-      CHECK(model.timeOfHealthy() < ChainModel::kOneUpload * 1.25);
+      CHECK(model.timeOfHealthy() < ChainModel::kOneUpload * 1.3);
       CHECK(model.uploaded == ChainModel::kSize);
       CHECK(model.nodes[0].facts.reports < 3 * (ChainModel::kOneUpload / Millis(1'000)));
     }
