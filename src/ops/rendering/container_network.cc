@@ -2,6 +2,7 @@
 
 #include "ops/fleet/shim_client.h"
 #include "protocol/containers.h"
+#include "protocol/instances.h"
 
 namespace cctl::ops {
 

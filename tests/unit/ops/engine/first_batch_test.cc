@@ -9,9 +9,9 @@ namespace {
 
 struct WatchedService {
   WatchedService() {
-    world.programs = [this](const protocol::GenerationSpec& spec, const std::string&) {
+    world.programs = [this](const protocol::GenerationSpec& spec, const std::string& host) {
       Program program;
-      if (ending.contains(spec.version)) program.lifetime = Millis(8'000);
+      if (ending.contains(spec.version) && host != spared_host) program.lifetime = Millis(8'000);
       program.exit_status = exit_status;
       return program;
     };
@@ -29,6 +29,7 @@ struct WatchedService {
 
   World world;
   std::set<std::string> ending;  // versions that exit after 8 s
+  std::string spared_host;
   int exit_status = 3;
   Millis took{0};
 };
@@ -46,11 +47,25 @@ TEST_CASE_FIXTURE(WatchedService, "first batch: what is no fault of the upgrade 
   ending = {"2"};
   SUBCASE("a clean exit") { exit_status = 0; }
   SUBCASE("`observe: 0s`") { world.editFile("services/web.yaml", "batch", "observe: 0s, batch"); }
-  SUBCASE("the old version crashes too") { ending.insert("1"); }
   mustRun(world, deploy("web", "1"));
   world.now += Millis(9'000);
   world.supervise();
   CHECK(verdictOf(deploy("web", "2")) == Verdict::kDone);
+}
+
+// If every instance had crashed, the deploy would be a recovery.
+TEST_CASE_FIXTURE(WatchedService,
+                  "first batch: the next one is watched in place of a crashing one") {
+  ending = {"1"};
+  spared_host = "host2";
+  mustRun(world, deploy("web", "1"));
+  world.now += Millis(9'000);
+  world.supervise();
+  const Outcome outcome = run(world, deploy("web", "2"));
+  CHECK(outcome.done());
+  const std::string text = outcome.text();
+  CHECK(text.find("not watching this batch") < text.find("web/1 on host2"));
+  CHECK(text.substr(text.find("web/1 on host2")).contains("watching the first batch"));
 }
 
 TEST_CASE_FIXTURE(WatchedService, "first batch: only an upgrade waits, and beside its drain") {
