@@ -51,8 +51,11 @@ std::optional<ServiceName> findReturnedDependency(const ClusterSummary& summary,
                                                   const ClusterProblem& problem) {
   if (problem.kind != ProblemKind::kCrashing) return std::nullopt;
   const ServiceName name(problem.service);
-  const auto& rows = summary.services.at(name).instances;
-  const auto row = std::ranges::find(rows, problem.index.value_or(-1), &InstanceRow::index);
+  // The generation that crashes need not stand for its instance, which may be placed elsewhere.
+  const auto& rows = summary.services.at(name).rows;
+  const auto row = std::ranges::find_if(rows, [&](const InstanceRow& one) {
+    return one.index == problem.index && one.host == problem.host && one.keepsCrashing(summary.now);
+  });
   if (row == rows.end() || !row->status->last_exit ||
       row->status->state == protocol::InstanceState::kFailed)
     return std::nullopt;

@@ -340,6 +340,16 @@ TEST_CASE_FIXTURE(ThreeInstances, "a slow crash loop is a problem while the inst
   CHECK(first().next.front().command == "clusterctl logs web/0");
 }
 
+TEST_CASE_FIXTURE(ThreeInstances, "an instance may crash on a host that it has left") {
+  cluster.model().updateHost(HostName("host1"), [](HostView& view) {
+    view.instances.front().state = protocol::InstanceState::kBackoff;
+    view.instances.front().crashes = {3, WallTime(Millis(1'000))};
+    view.instances.front().last_exit.emplace();
+  });
+  cluster.changeService("web", [](ServiceView& view) { view.desired.placement[0] = "host2"; });
+  CHECK(problems().contains("crashing/host1/web/0"));
+}
+
 TEST_CASE_FIXTURE(ThreeInstances, "if all instances crash, a rollback comes before a restart") {
   cluster.changeService("web", [](ServiceView& view) {
     view.desired.good = {{"0.9.0", "earlier"}, {"1.0.0", "deployed"}};
