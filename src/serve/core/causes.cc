@@ -56,9 +56,7 @@ std::optional<ServiceName> findReturnedDependency(const ClusterSummary& summary,
   const auto row = std::ranges::find_if(rows, [&](const InstanceRow& one) {
     return one.index == problem.index && one.host == problem.host && one.keepsCrashing(summary.now);
   });
-  if (row == rows.end() || !row->status->last_exit ||
-      row->status->state == protocol::InstanceState::kFailed)
-    return std::nullopt;
+  if (row == rows.end() || !row->status->last_exit) return std::nullopt;
   const WallTime crashed =
       std::max(row->status->crashes->since, row->status->last_exit->at - kReconnectsWithin);
   for (const ServiceName& needed : servedDependencies(*summary.snapshot, name))
