@@ -236,7 +236,7 @@ def into_zones(fleet: Shaped) -> Figure:
 def with_token(fleet: Shaped) -> list[Figure]:
     """The master runs on this machine, so only its own uploads are shaped.
 
-    Its heartbeats and registry reads go on without any release, so their idle rate is taken off its bytes.
+    Its heartbeats and registry reads go on without any release, so their idle rate is subtracted from its bytes.
     """
     hosts = fleet.hosts
     sources = {name: fleet.new_source(is_image) for name, is_image in [("a directory", False), ("an image", True)]}
