@@ -67,6 +67,10 @@ class DependenciesTest(unittest.TestCase):
         for name in "Boost 1.81", "libfmt-dev", "libssh.a", "libzstd.a", "doctest-dev":
             self.assertIn(name, done.stderr)
 
+    def test_a_build_without_precompiled_headers_is_configured_without_warnings(self):
+        done = subprocess.run(["cmake", "--preset", "clang", "-B", self.work], cwd=TOP, capture_output=True, text=True)
+        self.assertEqual((done.returncode, done.stderr[:500]), (0, ""))
+
     def test_an_old_compiler_is_refused_with_the_needed_version(self):
         for name, old, needed in ("GNU", "12.2.0", 16), ("Clang", "14.0.6", 22):
             done = subprocess.run(["cmake", f"-DCMAKE_CXX_COMPILER_ID={name}", f"-DCMAKE_CXX_COMPILER_VERSION={old}",
