@@ -5,7 +5,7 @@
 # builds share. The lists affect only the time: a unit generates for itself whatever they lack.
 if(CMAKE_BUILD_TYPE STREQUAL "Debug" AND CMAKE_CXX_COMPILER_ID STREQUAL "Clang" AND NOT CMAKE_DISABLE_PRECOMPILE_HEADERS)
   set(SHARE_INSTANCES ON)
-  # The largest units need almost 1 GB each, so a machine with many CPUs and little memory compiles fewer at once.
+  # The largest units need over 1 GB each, so a machine with many CPUs and little memory compiles fewer at once.
   cmake_host_system_information(RESULT MEGABYTES QUERY TOTAL_PHYSICAL_MEMORY)
   math(EXPR COMPILERS "${MEGABYTES} / 1400 + 1")
   set_property(GLOBAL APPEND PROPERTY JOB_POOLS compilers=${COMPILERS})
