@@ -1135,7 +1135,9 @@ class ChangeTest(Scenarios):
         self.assertEqual(len(self.c.endpoints(user)), 2)
         self.assert_follows(store, user)
         # It does not run with those of before either: that holds back no other.
-        self.assertIn(f"{user}/0: is down, as it was before", self.c.run("deploy", store, "1.1.0", check=None).stderr)
+        # During a backoff it only gets the files, which its next start reads.
+        self.assertRegex(self.c.run("deploy", store, "1.1.0", check=None).stderr,
+                         f"{user}/0: (is down, as it was before|config follows the new endpoints)")
         self.assertEqual(self.c.versions(store), ["1.1.0"])
         self.assert_follows(store, user)
         self.c.bed.exec(1, "rm /flags/stuck-dep")

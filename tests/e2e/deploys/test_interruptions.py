@@ -271,6 +271,7 @@ class InterruptionTest(InterruptionCase):
             self.c.run("apply", "-y", service)
 
     def full_disk(self):
+        self.c.use_up_reserve(VICTIM)
         full = DiskFull(self.c)
         self.addCleanup(full.mend)
         return full.command()
