@@ -3,6 +3,7 @@ cmake_minimum_required(VERSION 3.18)
 project(ledger CXX)
 find_package(Threads REQUIRED)
 find_library(GLOG glog REQUIRED)
+add_link_options(LINKER:--build-id)  # ties each debug file to its binary, and is not every compiler's default
 
 add_library(books SHARED books.cc)
 set_target_properties(books PROPERTIES VERSION 1.2 SOVERSION 1)
