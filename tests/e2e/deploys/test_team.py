@@ -97,7 +97,7 @@ class OutdatedValues(TeamCase):
         self.assertIn("lacks the change of cluster.yaml", c.run("deploy", "shop", "1", inventory=other, check=7).stderr)
         key.write_text("first-key")
         for options in (), ("--yes",):
-            done = c.run("apply", *options)
+            done = c.run("apply", *options, check=7)
             self.assertIn("keeps the rotated secret key", done.stderr)
             self.assertIn("no instance was changed", done.stdout)
         terminal = Terminal(c, "apply", "shop")
