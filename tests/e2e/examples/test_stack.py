@@ -45,7 +45,7 @@ class StackTest(SharedCluster):
         orders = len(responses) + 1  # the deploy has asked for the page too
         wait_for(lambda: self.psql("select count(shipped_by) from orders") == str(orders), what="the workers")
         self.assertIn(f"{orders} orders, {orders} shipped", c.run("start", "shop", "--now").stdout)
-        self.assertNotIn("8kP", c.run("render", "shop").stdout + c.run("run", "shop", "--", "env").stdout)
+        self.assertNotIn("8kP", c.run("render", "shop").stdout + c.run("run", "shop", "--", "env", check=2).stdout)
 
 
 if __name__ == "__main__":
