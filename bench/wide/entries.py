@@ -10,6 +10,7 @@ class Entry(NamedTuple):
     row: str  # in src/model/commands/command_table.cc
     arguments: str = ""
     by_token: bool = False  # it runs again through a master
+    first: tuple[str, ...] = ()  # commands that give it work, and are not measured
     then: str = ""  # a command that undoes it, and is not measured
     reads: str = ""  # a file for its standard input
     writes: str = ""  # a file for its standard output
@@ -57,6 +58,7 @@ ENTRIES = [
     Entry("events", by_token=True),
     Entry("resolve", "web", by_token=True),
     Entry("history", by_token=True),
+    Entry("history", "--cluster", by_token=True),
     Entry("cores"),
     Entry("clients", "web"),
     Entry("lock show"),
@@ -70,13 +72,15 @@ ENTRIES = [
     Entry("data import", "db/0", reads="db.tar.zst"),
     Entry("failover pause"),
     Entry("failover resume"),
-    Entry("alerts"),
+    Entry("alerts", by_token=True),
     Entry("token add", "wide --role read"),
     Entry("token list"),
     Entry("token revoke", "wide"),
     Entry("drain", "host3 --dry-run"),
     Entry("drain", "host3", by_token=True),
     Entry("undrain", "host3 --back", by_token=True),
+    Entry("rebalance", "--dry-run"),
+    Entry("rebalance", by_token=True, first=("drain host3", "undrain host3")),
     Entry("release prune", "--dry-run"),
     Entry("release prune"),
     Entry("release rm", "web 0"),
@@ -85,7 +89,7 @@ ENTRIES = [
 
 # The costliest routes below /api/v1/.
 ROUTES = ["overview", "problems", "instances", "services", "endpoints", "status", "history", "events", "timeline",
-          "usage/latest", "logs?service=web&since=1d", "services/web/releases"]
+          "crashes?service=web", "usage/latest", "logs?service=web&since=1d", "services/web/releases"]
 
 ONLY_A_GROUP = "it only groups other commands"
 FIXED_TEXT = "it prints a fixed text"

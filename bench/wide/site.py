@@ -69,7 +69,8 @@ class Site:
 
     def write_manifests(self) -> list[str]:
         """Returns the options that deploy them."""
-        idle = {"place": {"group": "all", "count": 1}, "release": "none", "run": ["/bin/sleep", "1d"]}
+        idle = {"place": {"group": "all", "count": 1}, "release": "none", "run": ["/bin/sleep", "1d"],
+                "limits": {"reserve": "4M"}}
         manifests: dict[str, dict[str, Any]] = {
             f"s{number}-{self.random.randbytes(3).hex()}": {
                 **idle, "ports": {}, "env": {"NOTE": self.random.randbytes(self.random.randrange(200)).hex()}}
@@ -133,6 +134,8 @@ class Site:
         return usage.ru_utime + usage.ru_stime, usage.ru_maxrss / 1000
 
     def run(self, entry: Entry) -> Cost:
+        for line in entry.first:
+            self.execute(line)
         cost = self.measure(lambda: self.execute(entry.line, entry.reads, entry.writes))
         if entry.then:
             self.execute(entry.then)
