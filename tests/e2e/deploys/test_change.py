@@ -1120,14 +1120,11 @@ class ChangeTest(Scenarios):
 
     def test_a_dependant_that_does_not_come_up_stops_the_rest(self):
         store, user = self.store_with_users("stuck-dep", "restart")
+        self.c.edit(user, "10 in 1m", "1 in 1m")  # in a backoff it would only get files
         self.c.release(user, "1.0.1", crashes_if="exists('/flags/stuck-dep')")
         self.c.run("deploy", user, "1.0.1")
         self.c.bed.exec(1, "touch /flags/stuck-dep")
-        manifest = os.path.join(self.c.inventory, f"services/{user}.yaml")
-        with open(manifest) as file:
-            text = file.read()
-        with open(manifest, "w") as file:
-            file.write(text.replace("batch: 100%", "batch: 1"))
+        self.c.edit(user, "batch: 100%", "batch: 1")
         self.c.release(store, "1.1.0")
         self.c.run("deploy", store, "1.1.0", check=3)
         found = self.c.instances(user)
@@ -1135,9 +1132,8 @@ class ChangeTest(Scenarios):
         self.assertEqual(len(self.c.endpoints(user)), 2)
         self.assert_follows(store, user)
         # It does not run with those of before either: that holds back no other.
-        # During a backoff it only gets the files, which its next start reads.
-        self.assertRegex(self.c.run("deploy", store, "1.1.0", check=None).stderr,
-                         f"{user}/0: (is down, as it was before|config follows the new endpoints)")
+        self.c.wait_for(lambda: self.c.instances(user)[f"{user}/0"]["state"] == "failed")
+        self.assertIn(f"{user}/0: is down, as it was before", self.c.run("deploy", store, "1.1.0", check=None).stderr)
         self.assertEqual(self.c.versions(store), ["1.1.0"])
         self.assert_follows(store, user)
         self.c.bed.exec(1, "rm /flags/stuck-dep")
