@@ -75,6 +75,7 @@ class NetworkCut(Fault):
 
 class DiskFull(Fault):
     def command(self):
+        self.c.use_up_reserve(VICTIM)
         return self.c.testbed_command("exec", VICTIM, "cat /dev/zero >/opt/ballast 2>/dev/null; true")
 
     def mend(self):
@@ -195,7 +196,6 @@ class InterruptionTest(InterruptionCase):
             self.assertIn("host1: its shim did not run, and was started", self.c.run(*command).stderr)
         # The shim ends first: its binary may have been replaced, and then takes up space until it does.
         self.c.bed.exec(VICTIM, fall.kill + "; while pgrep -f '^clusterctl-shim '; do :; done")
-        self.c.use_up_reserve(VICTIM)
         full = DiskFull(self.c)
         subprocess.run(full.command(), shell=True, check=True)
         self.addCleanup(full.mend)
@@ -271,7 +271,6 @@ class InterruptionTest(InterruptionCase):
             self.c.run("apply", "-y", service)
 
     def full_disk(self):
-        self.c.use_up_reserve(VICTIM)
         full = DiskFull(self.c)
         self.addCleanup(full.mend)
         return full.command()
