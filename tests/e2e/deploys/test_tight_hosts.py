@@ -2,13 +2,14 @@
 
 import unittest
 
-from simulated import Scenarios, real_hosts
+from simulated import Scenarios, real_hosts, simulated_hosts
 
 ZONED = "{group: all, count: %d, spread: zone}"
 
 
 class TightHosts(Scenarios):
     HOSTS = 4
+    SHARES_HOSTS = False  # each service changes where the next ones go
 
     def furnish(self):
         with open(f"{self.c.inventory}/cluster.yaml") as file:
@@ -23,6 +24,7 @@ class TightHosts(Scenarios):
     def problems(self):
         return {one["kind"]: one for one in self.c.json("status")["problems"]}
 
+    @simulated_hosts
     def test_a_reservation_that_does_not_fit_is_refused_but_blocks_no_drain(self):
         self.deployed("big", place="{group: all, count: 4}", more="limits: {memory: 4G, reserve: 3G}\n")
         self.assertIn("host1 lacks 2.0 GiB", self.c.run("scale", "big", "5", check=77).stderr)
@@ -39,6 +41,7 @@ class TightHosts(Scenarios):
         self.assertIn("memory", self.problems()["overcommitted"]["text"])
         self.c.run("drain", "host4", "--yes")
 
+    @simulated_hosts
     def test_rebalance_fills_empty_hosts_once(self):
         self.c.run("drain", "host3", "host4", "--yes")
         for name in "one", "two":
@@ -107,6 +110,7 @@ class TightHosts(Scenarios):
         starts = [hosts[one["index"]] for one in self.c.events() if one["kind"] == "start"]
         self.assertEqual(starts[4:], ["host1", "host2", "host3", "host4"])
 
+    @simulated_hosts
     def test_the_cost_of_a_zone_is_known_before_the_change(self):
         self.deployed("web", place=ZONED % 4, more="failover: true\nlimits: {reserve: 2G}\n")
         self.assertNotIn("losing zone", self.c.run("plan").stderr)

@@ -240,18 +240,29 @@ def real_hosts(test):
     return test
 
 
+def simulated_hosts(test):
+    """Marks a test of Scenarios that never runs on test hosts, such as one that counts on their memory."""
+    test.needs_real_hosts = False
+    return test
+
+
 class Scenarios(ClusterTest):
-    """The tests that run on test hosts share one cluster, so every test has services of its own."""
+    """With SHARES_HOSTS, the tests that run on test hosts share one cluster, so every test has services of its own."""
+
+    SHARES_HOSTS = True
 
     def furnish(self):
         """Called once for each new cluster, `self.c`."""
 
     def setUp(self):
-        if not (ALL_REAL or hasattr(getattr(self, self._testMethodName), "needs_real_hosts")):
+        if not getattr(getattr(self, self._testMethodName), "needs_real_hosts", ALL_REAL):
             self.c = self.enterContext(SimCluster(self.HOSTS))
             self.furnish()
         elif not namespaces_permitted():
             self.skipTest("test hosts with power loss need root and namespaces")
+        elif not self.SHARES_HOSTS:
+            self.c = self.enterContext(Cluster(self.HOSTS, **self.OPTIONS))
+            self.furnish()
         elif "shared" in vars(type(self)):
             self.c = self.shared
         else:
