@@ -6,7 +6,7 @@ import subprocess
 import unittest
 
 from harness import SharedCluster, interrupt, wait_for
-from simulated import Scenarios, real_hosts
+from simulated import Scenarios, real_hosts, simulated_hosts
 
 IDLE = ["/bin/sleep", "100000"]
 PASSWORD = "Kq7-vT93xw-Lm25"
@@ -48,6 +48,7 @@ class NewValues(Services, Scenarios):
             self.c.write("cluster.yaml", f"{settings}vars: {{anonymous: {value}}}\n")
             self.c.run("deploy", "gate", check=code)
 
+    @simulated_hosts
     def test_mistaken_input_names_its_cause(self):
         for keys, advice in (("limits: {cpus: 0-3,8}", "quote a value with commas"),
                              ("health: {ready: Off}", "write off"),
@@ -55,10 +56,12 @@ class NewValues(Services, Scenarios):
             self.c.manifest("web", f"service: web\nplace: {{hosts: [host1]}}\nrun: [bin/run]\n{keys}\n")
             self.assertIn(advice, self.c.run("validate", check=65).stderr)
 
+    @simulated_hosts
     def test_labels_that_differ_only_in_case_are_reported(self):
         self.c.write("cluster.yaml", "cluster: c\nhosts: {a: {labels: {zone: eu}}, b: {labels: {zone: EU}}}\n")
         self.assertIn("only in case", self.c.run("validate").stderr)
 
+    @simulated_hosts
     def test_nested_blocks_count_towards_the_steps_of_a_playbook(self):
         steps = [{"check": {"instances": "all"}}]
         for _ in range(3):
