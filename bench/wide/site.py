@@ -69,8 +69,7 @@ class Site:
 
     def write_manifests(self) -> list[str]:
         """Returns the options that deploy them."""
-        idle = {"place": {"group": "all", "count": 1}, "release": "none", "run": ["/bin/sleep", "1d"],
-                "limits": {"reserve": "4M"}}
+        idle = {"place": {"group": "all", "count": 1}, "release": "none", "run": ["/bin/sleep", "1d"]}
         manifests: dict[str, dict[str, Any]] = {
             f"s{number}-{self.random.randbytes(3).hex()}": {
                 **idle, "ports": {}, "env": {"NOTE": self.random.randbytes(self.random.randrange(200)).hex()}}
