@@ -17,6 +17,6 @@ if(NOT CLUSTERCTL_UNIT_ONLY)
   add_test(NAME ops_parallel COMMAND ops_sim parallel --sample)
   add_test(NAME ops_mutants COMMAND ops_sim mutants)
   set_tests_properties(ops_mutants ops_serving PROPERTIES LABELS unit TIMEOUT 1800)
-  # The limit is for --full, where each whole sweep needs up to half an hour of a shared CPU.
+  # The limit is for --full, where a whole sweep needs up to 20 CPU minutes beside other tests.
   set_tests_properties(ops_sweep ops_parallel PROPERTIES LABELS unit TIMEOUT 10800)
 endif()
