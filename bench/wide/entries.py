@@ -20,6 +20,8 @@ class Entry(NamedTuple):
         return f"{self.row} {self.arguments}".strip()
 
 
+UNBALANCE = ("drain host3", "undrain host3")
+
 ENTRIES = [
     Entry("validate"),
     Entry("hosts"),
@@ -79,8 +81,8 @@ ENTRIES = [
     Entry("drain", "host3 --dry-run"),
     Entry("drain", "host3", by_token=True),
     Entry("undrain", "host3 --back", by_token=True),
-    Entry("rebalance", "--dry-run"),
-    Entry("rebalance", by_token=True, first=("drain host3", "undrain host3")),
+    Entry("rebalance", "--dry-run", first=UNBALANCE),
+    Entry("rebalance", by_token=True, first=UNBALANCE),
     Entry("release prune", "--dry-run"),
     Entry("release prune"),
     Entry("release rm", "web 0"),
