@@ -7,10 +7,11 @@ import threading
 import unittest
 
 from harness import CLUSTERCTL
-from simulated import SimulatedFaults
+from simulated import Scenarios, simulated_hosts
 
 
-class FailureMessages(SimulatedFaults):
+@simulated_hosts
+class FailureMessages(Scenarios):
     def break_starts(self, is_broken):
         usual = self.c.bed.behavior
         self.c.bed.behavior = lambda process, host: (

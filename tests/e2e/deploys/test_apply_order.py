@@ -4,10 +4,11 @@ import itertools
 import re
 import unittest
 
-from simulated import SimulatedFaults
+from simulated import Scenarios, simulated_hosts
 
 
-class DefaultOrder(SimulatedFaults):
+@simulated_hosts
+class DefaultOrder(Scenarios):
     def edited(self, **special):
         """Deploys the services s1 to s4, and then edits them all. `special` has the arguments of some manifests."""
         self.services = [f"s{number}" for number in range(1, 5)]

@@ -7,12 +7,13 @@ import unittest
 from pathlib import Path
 
 from harness import SharedCluster, wait_for
-from simulated import SimulatedFaults
+from simulated import Scenarios, simulated_hosts
 
 SIXTEEN = "{hosts: [host1, host2], per_host: 8}"
 
 
-class Batches(SimulatedFaults):
+@simulated_hosts
+class Batches(Scenarios):
     def service(self, *lines, place=SIXTEEN):
         self.c.write("services/web.yaml", "\n".join([
             "service: web", f"place: {place}", "run: [bin/server]", "ports: {main: auto}", "user: auto",

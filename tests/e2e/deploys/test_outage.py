@@ -9,13 +9,14 @@ import unittest
 
 import sudoku_front
 from harness import TOP, Cluster, namespaces_permitted, wait_for
-from simulated import SimulatedFaults
+from simulated import Scenarios, simulated_hosts
 
 SOLVER, WEB = "sudoku-solver", "web-server"
 PROCESSES = "processes: {web: {}, worker: {place: {hosts: [host2]}}}\n"
 
 
-class Outage(SimulatedFaults):
+@simulated_hosts
+class Outage(Scenarios):
     def crash(self, service, version):
         """From now on, this version of the service crashes."""
         usual = self.c.bed.behavior

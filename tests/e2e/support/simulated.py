@@ -241,7 +241,7 @@ def real_hosts(test):
 
 
 def simulated_hosts(test):
-    """Marks a test of Scenarios that never runs on test hosts, such as one that counts on their memory."""
+    """Marks a test or a class of Scenarios that never runs on test hosts, such as one that counts on their memory."""
     test.needs_real_hosts = False
     return test
 
@@ -250,12 +250,13 @@ class Scenarios(ClusterTest):
     """With SHARES_HOSTS, the tests that run on test hosts share one cluster, so every test has services of its own."""
 
     SHARES_HOSTS = True
+    needs_real_hosts = ALL_REAL
 
     def furnish(self):
         """Called once for each new cluster, `self.c`."""
 
     def setUp(self):
-        if not getattr(getattr(self, self._testMethodName), "needs_real_hosts", ALL_REAL):
+        if not getattr(getattr(self, self._testMethodName), "needs_real_hosts", self.needs_real_hosts):
             self.c = self.enterContext(SimCluster(self.HOSTS))
             self.furnish()
         elif not namespaces_permitted():
@@ -269,10 +270,3 @@ class Scenarios(ClusterTest):
             self.c = self.enterClassContext(Cluster(self.HOSTS, **self.OPTIONS))
             self.furnish()
             type(self).shared = self.c
-
-
-class SimulatedFaults(ClusterTest):
-    """Tests whose faults only simulated hosts have. They never run on test hosts."""
-
-    def setUp(self):
-        self.c = self.enterContext(SimCluster(self.HOSTS))
