@@ -206,7 +206,7 @@ def measure_steady(site, kinds):
 
 
 def steady_figures(site):
-    found = measure_steady(site, [Floor, Ours, OursLarge, *installed(PEERS)])
+    found = measure_steady(site, [Floor, Ours, OursLarge, OursBasic, OursStrict, *installed(PEERS)])
     ours, floor = found["ours"], found["floor"]
     large = found["ours, 1 MiB each"]
     peers = {k.name: found[k.name] for k in installed(PEERS)}
@@ -221,6 +221,9 @@ def steady_figures(site):
     return [
         Figure("restart after SIGKILL", "ms", median(ours.restart), floor_restart, restart,
                "1.5 x floor", times(floor_restart, 1.5), notes=[spread(ours.restart)]),
+        *(Figure(f"the same, sandbox {kind.sandbox}", "ms", median(found[kind.name].restart), floor_restart, restart,
+                 "daemontools", restart.get(Daemontools.name), notes=[spread(found[kind.name].restart)])
+          for kind in (OursBasic, OursStrict)),
         Figure("PSS, 100 services", "MB", median(ours.pss), median(floor.pss),
                of_peers(lambda s: median(s.pss)), "4 MB", 4.0,
                notes=["processes: " + ", ".join(f"{n} {s.processes}" for n, s in found.items())]),
@@ -233,16 +236,6 @@ def steady_figures(site):
         Figure(f"idle CPU in {site.plan.idle:.0f} s", "ticks", ours.idle[1], floor.idle[1],
                of_peers(lambda s: s.idle[1]), "0", 0),
     ]
-
-
-def sandbox_figures(site):
-    peers = installed([Daemontools])
-    found = measure_steady(site, [Floor, Ours, OursBasic, OursStrict, *peers])
-    others = {kind.name: median(found[kind.name].restart) for kind in [Ours, *peers]}
-    return [Figure(f"restart after SIGKILL, sandbox {kind.sandbox}", "ms",
-                   median(found[kind.name].restart), median(found["floor"].restart), others,
-                   "daemontools", others.get(Daemontools.name), notes=[spread(found[kind.name].restart)])
-            for kind in (OursBasic, OursStrict)]
 
 
 def spread(values):
@@ -370,8 +363,7 @@ def logs_figures(site):
 # ---- all -----------------------------------------------------------------------------------------
 
 
-PARTS = {"steady": steady_figures, "sandbox": sandbox_figures, "crash": crash_figures,
-         "logs": logs_figures}
+PARTS = {"steady": steady_figures, "crash": crash_figures, "logs": logs_figures}
 
 
 def measured(part, measure, site):
