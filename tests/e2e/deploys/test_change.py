@@ -1112,6 +1112,21 @@ class ChangeTest(Scenarios):
                 others = [one for one in self.c.endpoints(user) if one["host"] != "host1"]
                 self.assertEqual([self.c.get(one)[1]["conf"] for one in others], [line] * 2)
 
+    def test_a_dependant_in_a_backoff_gets_the_files_for_its_next_start(self):
+        store, user = self.store_with_users("waiting", "restart")
+        self.c.edit(user, "backoff: 100ms..2s", "backoff: 5m..5m")
+        self.breakable(user, "1.0.1")
+        self.c.run("deploy", user, "1.0.1")
+        self.c.bed.exec(1, f"touch /flags/{user}")
+        self.c.run("signal", "KILL", user, "--host", "host1")
+        self.c.wait_for(lambda: self.c.instances(user)[f"{user}/0"]["state"] == "backoff", what="it waits")
+        self.c.release(store, "1.1.0")
+        self.assertIn(f"{user}/0: config follows the new endpoints\n", self.c.run("deploy", store, "1.1.0").stderr)
+        self.c.bed.exec(1, f"rm /flags/{user}")
+        self.c.run("restart", f"{user}/0")
+        self.assertEqual(len(self.c.endpoints(user)), 3)
+        self.assert_follows(store, user)
+
     def test_an_edit_of_on_change_alone_counts_once_it_is_deployed(self):
         store, user = self.store_with_users("policy", "reload")
         self.c.edit(user, f"{store}: reload", f"{store}: restart")
