@@ -5,6 +5,7 @@
 #include "model/config/master_service.h"
 #include "ops/change/finish.h"
 #include "ops/core/observe.h"
+#include "ops/core/recent_reads.h"
 #include "ops/engine/reconcile.h"
 #include "ops/placement/host_sizes.h"
 #include "ops/placement/occupancy.h"
@@ -119,9 +120,10 @@ class Rebalancing {
       const bool is_only_listed = request_.dry_run && round > 0;
       const size_t known = staying_.size();
       MigrateOutcome part;
+      RecentReads recent(operation_.runtime());
       for (const auto& [service, own] : due) {
         part.services.emplace_back(service, all_.at(service), own);
-        if (!is_only_listed) CCTL_CHECK(check(part.services.back()));
+        if (!is_only_listed) CCTL_CHECK(check(part.services.back(), recent));
       }
       if (staying_.size() > known) return false;
       if (!is_only_listed) CCTL_CHECK(carryOutMoves(operation_, settings_, part));
@@ -174,7 +176,7 @@ class Rebalancing {
   }
 
   // Skips what cannot move now.
-  Result<void> check(ServiceMoves moves) {
+  Result<void> check(ServiceMoves moves, RecentReads& recent) {
     CCTL_TRY(const Snapshot snapshot, observeService(operation_, moves.service));
     const Placement placement = placementOf(moves.service, snapshot.desired);
     if (std::ranges::any_of(moves.moves, [&](const Move& move) {
@@ -193,9 +195,11 @@ class Rebalancing {
     }
     moves.target = targetOf(snapshot.desired, moves.moves.front().id.index);
     moves.version = Version(moves.target.version);
+    Operation checker = operation_;
+    checker.recent = &recent;
     const Result<void> allowed =
         resolveMoves(operation_, settings_, moves).and_then([&](WantedService wanted) {
-          return checkRollout(operation_, withMoves(std::move(wanted), moves));
+          return checkRollout(checker, withMoves(std::move(wanted), moves));
         });
     if (allowed) return {};
     if (allowed.error().code == Code::kCancelled || allowed.error().code == Code::kNoQuorum)
