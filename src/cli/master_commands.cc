@@ -21,7 +21,7 @@ class MasterBackend final : public Backend {
   MasterBackend(serve::ClusterAccess& cluster, const serve::CommandCall& call, std::string token)
       : cluster_(cluster), call_(call), token_(std::move(token)) {}
 
-  // Call it first. The master's own stand-ins may lack a deploy that has just ended.
+  // Call it before the command runs: the master's copy of the teams' specs may lack a new deploy.
   Result<void> loadTeams(ops::EventSink& events, const CancelToken& cancel) {
     const bool is_needed = !team().empty() || !cluster_.model().inventory()->teams.empty();
     if (!is_needed || (!actsForTeam() && !cluster_.model().master().has_quorum)) return {};

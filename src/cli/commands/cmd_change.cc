@@ -161,7 +161,7 @@ std::string selectionText(const ops::LifecycleRequest& request) {
                       : fmt::format("{} on {}", text, *request.host);
 }
 
-// Arguments can make the program do anything, as an edit of `run` can.
+// Parses --arguments. They are as powerful as an edit of `run`, so a token needs that right.
 Result<std::vector<std::string>> argumentsOfRun(Context& context, const LifecycleOptions& options) {
   if (options.arguments.empty()) return {};
   const Json list = parseJson(options.arguments).value_or(Json());

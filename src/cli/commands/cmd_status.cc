@@ -71,7 +71,7 @@ std::string teamOfReader(const Context& context) {
   return context.hasLimitedToken() ? context.backend()->reader()->limits.team : "";
 }
 
-// The other problems of hosts and of the cluster can name any service.
+// Whether a limited token may see it. Other kinds of host or cluster problem can name any service.
 bool namesNoOtherService(const serve::ClusterProblem& problem) {
   using enum serve::ProblemKind;
   constexpr serve::ProblemKind kKinds[] = {kNoQuorum, kNoLeader, kBrake, kFailoverPaused, kHost};

@@ -21,8 +21,8 @@ bool CommandRow::isOn(Surface surface) const {
   return remote != RemoteOperands::kClosed && remote != RemoteOperands::kUpload;
 }
 
-// The exceptions know no services, or must not wait for a registry that they may be meant to
-// repair.
+// The commands in kExceptions either do not deal with services, or must not wait for the registry,
+// because they may be run to repair it.
 bool CommandRow::seesTeams() const {
   constexpr std::string_view kExceptions[] = {"bootstrap", "exec",   "ping",  "play",
                                               "registry",  "render", "serve", "token"};

@@ -225,7 +225,7 @@ class TeamRules {
     }
   }
 
-  // The reader bounds `reserve` by `memory`, and the shim bounds `nproc`.
+  // Not checked here: the parser bounds `reserve` by `memory`, and the shim bounds `nproc`.
   void checkLimits() {
     const Limits& limits = manifest_.limits;
     if (!limits.memory)

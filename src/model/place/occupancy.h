@@ -90,7 +90,7 @@ class Occupancy {
   Placement placement(const ServiceName& service) const;
   // The services whose `place.apart` names this one.
   const std::vector<ServiceName>& avoidedBy(const ServiceName& service) const;
-  // Those with instances, by name.
+  // The services that have instances, sorted by name.
   std::vector<ServiceName> services() const;
 
  private:

@@ -21,7 +21,7 @@ struct ZoneLoss {
   std::string name() const { return label + " " + value; }
 };
 
-// By label and value. A label with only one value has no entry.
+// One entry for each value of each `place.spread` label that has several values, sorted by both.
 std::vector<ZoneLoss> findZoneLosses(const LossInput& input, const Occupancy& occupancy);
 
 }  // namespace cctl

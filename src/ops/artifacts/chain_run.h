@@ -43,7 +43,7 @@ struct ChainEnd {
   bool is_locked = false;         // the first host is in the chain of another command
 };
 
-// `members` are in their order. At least two of them lack the release.
+// `members` are in the order of the chain. At least two of them lack the release.
 ChainEnd runChain(Operation& operation, const std::vector<ChainMember>& members,
                   const ChainSetting& setting);
 

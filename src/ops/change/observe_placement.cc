@@ -204,8 +204,8 @@ Result<void> returnToData(Placer& p, std::set<HostName> given_up, NewPlacement& 
   return {};
 }
 
-// `usual` is what placeAll() has made of the instances. A job, and a service that is stateful or
-// lists its `peers`, keeps that, and loses its highest indexes.
+// Returns `usual.before` without the instances that a lower count removes. It removes none for a
+// job, a stateful service or one that lists `peers`: placeAll() drops their highest indexes.
 Result<Placement> withoutSurplus(Placer& p, const Desired& desired, const NewPlacement& usual) {
   const Manifest& manifest = p.wanted.manifest();
   const Inventory& inventory = *p.wanted.inventory;

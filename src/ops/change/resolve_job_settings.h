@@ -1,7 +1,7 @@
 // Decides whether a master deploys the settings that a CI job has sent. The rules are:
 //
 // 1. The job's commit says what runs, whatever was deployed or rolled back before.
-// 2. Its manifest differs from the operators' only in a job's keys, and in the text of templates.
+// 2. Its manifest differs from the operators' only in templates and in the keys of job_keys.h.
 // 3. Each process gets only the secrets and variables that an operator has given it.
 // 4. The token could upload code for each process, without anybody's signature.
 #pragma once

@@ -21,9 +21,9 @@ struct JobRunsRequest {
 };
 
 // Starts the shards together, and blocks until all runs have ended. It takes no lock, and the runs
-// go on if this is interrupted. A shard that cannot start, or whose host is lost, counts as failed.
-// An error if none has started: kRefused if it is stopped, is being moved, or has a run in
-// progress.
+// go on if the command is interrupted. A shard that cannot start, or whose host is lost, counts as
+// failed. Returns an error if no shard has started: kRefused if the job is stopped, is being moved,
+// or has a run in progress.
 [[nodiscard]] Result<std::vector<JobRunOutcome>> runJobNow(Operation& operation,
                                                            const JobRunsRequest& request);
 

@@ -1,4 +1,4 @@
-// Removes secrets from the hosts that were unreachable when they ceased to keep them.
+// Removes a service's secrets from hosts that missed the removal because they were unreachable.
 #pragma once
 
 #include <set>

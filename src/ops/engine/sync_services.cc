@@ -31,8 +31,8 @@ RepairPolicy policyFor(const Snapshot& snapshot, Extent extent, const Changed& c
   return policy;
 }
 
-// The version of a deploy that the registry has missed, or "". The registry may know its release.
-// Then the sign is an instance that clients were not sent to, and whose version was never deployed.
+// The version of a deploy that the registry has missed, or "". If the registry knows the release,
+// such a deploy shows only as an unpublished instance whose version is not recorded as deployed.
 std::string findMissedDeploy(Operation& operation, const Snapshot& snapshot, const Reconciled& done,
                              Extent extent) {
   const Desired& desired = snapshot.desired;

@@ -24,7 +24,7 @@ std::optional<TokenRole> tokenRoleFromName(std::string_view name);
 struct TokenLimits {
   std::optional<WallTime> expires{};
   // Names of services or applications, in which `*` stands for any text. A leading `!` excludes.
-  // Empty: the whole cluster, or all services of `team`. A deploy token has one of the two.
+  // Empty: the whole cluster, or all services of `team`. A deploy token needs this or `team`.
   std::set<std::string> services{};
   // For kDeploy.
   bool allow_privileged = false;

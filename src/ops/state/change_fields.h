@@ -1,4 +1,4 @@
-// The fields of a change, which its lock, the lock's queue and the history store. Included by .cc
+// The fields of a change, as stored in its lock, the lock's queue and the history. Included by .cc
 // files only.
 #pragma once
 

@@ -197,7 +197,7 @@ Result<std::string> copyIntoCache(const std::string& from, const LayerCache& cac
                  {"--preserve-digests", "--remove-signatures", "--digestfile=" + dir + ".digest",
                   "--dest-shared-blob-dir=" + cache.directory()});
   auto shared = runSkopeo(sharing, from, "oci:" + dir, kLongestFetch, options);
-  // An index may have only the variant that needs a CPU of 2009 or later.
+  // Retries with amd64/v2 (CPUs since 2009), which may be the only variant in the image's index.
   if (!shared && std::string_view(options.architecture.name) == "amd64" &&
       shared.error().message.contains("no image found")) {
     sharing.insert(sharing.begin() + 1, "--override-variant=v2");

@@ -15,7 +15,7 @@ namespace cctl::serve {
 // A host that is not up counts as down.
 HostCondition conditionOf(const HostView& host);
 
-// All that placement reads of a snapshot.
+// The parts of a snapshot that placement depends on.
 class PlacementInputs {
  public:
   PlacementInputs() = default;

@@ -344,7 +344,7 @@ class ServiceProblems {
     }
   }
 
-  // An instance that has another problem is being looked at anyway.
+  // Reports an out-of-memory kill of the last hour, unless the instance has another problem.
   void addMemoryKill(const InstanceRow& row) {
     constexpr std::chrono::hours kLasts{1};
     if (row.condition != Condition::kReady || !row.status->killed_for_memory ||
