@@ -211,7 +211,9 @@ class Upgrade:
                 for service in self.SERVICES:
                     expect(f"{service} in {refusal!r}", f"{service} runs as root: add `user: root`" in refusal, True)
                     self.c.append(f"services/{service}.yaml", "user: root\n")
-            self.run("new", "apply")
+            applied = self.run("new", "apply").stdout
+            if is_at_least(self.release, "0.12.0"):
+                expect(f"a changed default in {applied!r}", "or a default has changed" in applied, True)
             expect("`plan` is empty", self.c.json("plan")["empty"], True)
             expect("processes", self.processes(), before)
             self.check_ticker()

@@ -50,7 +50,8 @@ std::string leftoverText(const ops::ServicePlan& plan, const Painter& painter) {
   if (plan.edited && !plan.names_version && plan.routes.empty())
     line(plan.service.str() == kIngressService
              ? "its settings were edited; the proxies take them without a restart"
-             : "its manifest was edited; the edit is only recorded, and no instance is replaced");
+             : "its manifest or a default has changed; that is only recorded, and no instance is "
+               "replaced");
   if (plan.scale)
     line(plan.ends_scale
              ? fmt::format("the edit of `place.count` ends its scale to {}", plan.scale->count)
@@ -437,8 +438,9 @@ Result<int> reportApplied(Context& context, const ops::ApplyOutcome& outcome,
   return exit_code;
 }
 
-int reportNothing(Context& context, const ops::Propagation& propagation, ops::Proposal plan,
-                  const OtherFindings& other) {
+int reportNothing(Context& context, const ops::ApplyOutcome& outcome, const OtherFindings& other) {
+  const ops::Propagation& propagation = outcome.propagation;
+  ops::Proposal plan = outcome.proposal;
   warnMissed(context, propagation.missed);
   if (!context.globals().dry_run) plan.settings.clear();  // they have been pushed
   // The secret may be all that the command was for.
@@ -451,9 +453,10 @@ int reportNothing(Context& context, const ops::Propagation& propagation, ops::Pr
   }
   std::string text = clusterText(context, plan);
   const bool keeps_signers = other.revoked_key != ops::RevokedKey::kNone;
-  context.print(text + (keeps_signers         ? "apply: the masters keep their old signers\n"
-                        : other.still_differs ? "apply: no instance was changed\n"
-                                              : "apply: nothing to do\n"));
+  const bool has_other_changes = other.still_differs || outcome.changes_owners;
+  context.print(text + (keeps_signers       ? "apply: the masters keep their old signers\n"
+                        : has_other_changes ? "apply: no instance was changed\n"
+                                            : "apply: nothing to do\n"));
   return exit_code;
 }
 
@@ -517,8 +520,7 @@ Result<int> runApply(Context& context, PlanOptions options) {
                             .revoked_key = request.dry_run ? ops::RevokedKey::kNone : revoked_key,
  .kept_secrets = operation->checkout->kept_secrets,
  .has_other_edits = has_other_edits};
-  if (outcome.proposal.empty())
-    return reportNothing(context, outcome.propagation, outcome.proposal, other);
+  if (outcome.proposal.empty()) return reportNothing(context, outcome, other);
   if (request.dry_run) showClientsOfRemoved(context, *operation, outcome.proposal);
   return request.dry_run ? reportDryApply(context, outcome.proposal)
                          : reportApplied(context, outcome, outcome.proposal, other);

@@ -163,6 +163,7 @@ Result<ApplyOutcome> applyInventory(Operation& operation, const ApplyRequest& re
   CCTL_CHECK(checkBeforeFirstChange(operation, draft));
   ApplyOutcome outcome;
   outcome.proposal = draft.proposal;
+  outcome.changes_owners = !draft.owners.empty();
   if (request.dry_run) {
     for (const WantedService* one : servicesWithWork(draft))
       CCTL_CHECK(checkUnlocked(operation, {one->service}, request.lock_wait));

@@ -28,6 +28,7 @@ struct ApplyOutcome : ChangeOutcome {
   Proposal proposal;
   std::vector<AppliedService> services;  // those that were begun, in the order of the plan
   bool any_applied = false;              // a service was changed, and its change has ended
+  bool changes_owners = false;           // a name passes to a team, or back
 };
 
 // An error means that no instance was changed.
