@@ -89,6 +89,11 @@ Result<void> checkNumberOfRoutes(const Inventory& inventory, const Team& team,
 Result<void> checkTeamRoutes(Operation& operation, const Team& team, const Manifest& manifest) {
   if (manifest.routes.empty()) return {};
   const Inventory& inventory = operation.inventory();
+  // Only a warning, because environments share their manifests.
+  if (!inventory.ingress)
+    operation.warnOnce(manifest.service.str(),
+                       "its `route` has no effect, because the cluster has no ingress; an operator "
+                       "can add `ingress` to cluster.yaml");
   IngressRecord record;
   if (inventory.ingress) {
     CCTL_TRY(record, readIngressRecord(operation.registers));

@@ -15,7 +15,8 @@ from repositories import Repository
 from serve_harness import Master
 
 PAGE = read_sections("docs/teams.md")
-PLATFORM = PAGE["Add a team"][0][1].replace("vars: {region: north}", "vars: {region: north, admin: for-operators}")
+PLATFORM = (PAGE["Add a team"][0][1].replace("[host4, host5]", "[host2, host3]")
+            .replace("vars: {region: north}", "vars: {region: north, admin: for-operators}"))
 MORE = """  shop: {services: ["shop*"], hosts: app, memory: 1G, domains: [shop.example.com]}
 secrets: {restic: {file: restic.key}}
 backups: {repository: /srv/backups, env: {RESTIC_PASSWORD: "{{secret.restic}}"}}
@@ -73,8 +74,9 @@ class TeamsCase(SharedCluster):
 
     def deploy(self, team, service, **keys):
         team.describe(service, **keys)
-        team.run("deploy", service)
+        done = team.run("deploy", service)
         self.addCleanup(self.c.run, "--lock-wait", "1m", "retire", service, "--yes", "--force")
+        return done
 
     def environment_of(self, service):
         one = next(iter(self.c.instances(service).values()))
@@ -218,6 +220,11 @@ class RefusalsTest(ForegroundCase):
         shop.run("deploy", "shop-mixed")
         shop.run("--dry-run", "deploy", "shop-next")
 
+    def test_a_team_is_told_that_its_route_needs_an_ingress(self):
+        done = self.deploy(self.team("shop"), "shop-front", ports={"http": {"socket": True}},
+                           route={"host": "shop.example.com"})
+        self.assertIn("the cluster has no ingress", done.stderr)
+
     def test_a_team_has_only_its_share_of_the_routes(self):
         def keys(paths):
             return {"ports": {"http": {"socket": True}},
@@ -309,7 +316,9 @@ class HandoverTest(ForegroundCase):
         before = self.pids("notes")
         Path(c.inventory, "services/notes.yaml").unlink()
         self.give("notes", "old")
-        self.assertRegex(c.run("apply", "--yes").stderr, r"notes passes to the team search.*secret\.key")
+        handover = c.run("apply", "--yes")
+        self.assertRegex(handover.stderr, r"notes passes to the team search.*secret\.key")
+        self.assertIn("apply: no instance was changed", handover.stdout)
         team.refused("run", "notes", "--", "/bin/true", because="another owner")
         team.refused("rollback", "notes", because="runs as root")
         team.run("deploy", "old")
