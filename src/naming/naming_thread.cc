@@ -21,7 +21,7 @@ namespace clusterctl {
 namespace {
 
 // Gives a static program its threads, however the user links it; see cmake/static_threads.cmake.
-[[gnu::used]] constexpr std::tuple kThreadFunctions{CLUSTERCTL_THREAD_FUNCTIONS};
+[[gnu::used]] constexpr auto kThreadFunctions = std::make_tuple(CLUSTERCTL_THREAD_FUNCTIONS);
 
 // What is begun meanwhile has them blocked, too.
 class AllSignalsBlocked {

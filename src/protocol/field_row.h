@@ -2,12 +2,13 @@
 #pragma once
 
 #include <algorithm>
+#include <array>
 #include <cstddef>
 #include <map>
 #include <optional>
 #include <string>
 #include <string_view>
-#include <type_traits>
+#include <utility>
 #include <vector>
 
 #include "model/core/takes.h"
@@ -93,18 +94,22 @@ constexpr Row row(Takes takes, std::string_view name, Content content = Content:
           [](Spec& spec, Texts& texts) { TextsOf::add(spec.*kMember, texts); }};
 }
 
-// Both compilers accept this pack of C++26.
-#pragma GCC diagnostic push
-#pragma GCC diagnostic ignored "-Wc++26-extensions"
-template <typename T>
-auto countFields(const T& value) {
-  [[maybe_unused]] const auto& [... members] = value;
-  return std::integral_constant<size_t, sizeof...(members)>();
-}
-#pragma GCC diagnostic pop
+template <size_t>
+struct AnyField {
+  template <typename T>
+  explicit(false) operator T() const;
+};
 
-constexpr bool hasEachFieldOnce(const auto& rows) {
-  return rows.size() == decltype(countFields(GenerationSpec()))::value &&
+// Whether GenerationSpec has at least one field for each index.
+template <size_t... kIndexes>
+constexpr bool hasFields(std::index_sequence<kIndexes...> /*indexes*/) {
+  return requires { GenerationSpec{AnyField<kIndexes>()...}; };
+}
+
+template <size_t kCount>
+constexpr bool hasEachFieldOnce(const std::array<Row, kCount>& rows) {
+  return hasFields(std::make_index_sequence<kCount>()) &&
+         !hasFields(std::make_index_sequence<kCount + 1>()) &&
          std::ranges::all_of(rows, [&](const Row& one) {
            return std::ranges::count(rows, one.tag, &Row::tag) == 1;
          });
