@@ -22,7 +22,7 @@ if(CLUSTERCTL_SANITIZE)
     add_compile_options(-fno-sanitize=null,alignment,vptr,object-size)
   endif()
   add_link_options(-fsanitize=${CLUSTERCTL_SANITIZE})
-  if(CMAKE_CXX_COMPILER_ID STREQUAL "Clang")
+  if(CLUSTERCTL_SANITIZE MATCHES "address" AND CMAKE_CXX_COMPILER_ID STREQUAL "Clang")
     # The same checks, as calls instead of inline code: a tenth less compile time.
     add_compile_options($<$<COMPILE_LANGUAGE:CXX>:-fsanitize-address-outline-instrumentation>)
   endif()
