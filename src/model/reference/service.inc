@@ -1526,7 +1526,7 @@ R"json({
    ]
   },
   "sandbox": {
-   "description": "What a program without `image` sees of its host. `basic` gives its account its own `/tmp`, `/var/tmp` and `/dev/shm`, and hides other users' processes. `strict` also hides homes and other services, makes the rest read-only, and denies some system calls. Default: `basic` with an account of its own, or with `mounts`; otherwise `off`.",
+   "description": "Limits the view of the host for a program without `image`. `basic` gives its account its own `/tmp`, `/var/tmp` and `/dev/shm`, and hides other users' processes. `strict` also hides homes and other services, makes the rest read-only, and denies some system calls. Default: `basic` with an account of its own, or with `mounts`; otherwise `off`.",
    "enum": [
     "basic",
     "strict",
